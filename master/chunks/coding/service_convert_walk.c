@@ -175,17 +175,17 @@ static void on_timer(struct loop_timer *timer)
 }
 
 /* ---- life ---------------------------------------------------------------------------------- */
-static void chunk_leased(struct service *service, uint64_t handle, bool is_tracked)
+static void chunk_event(struct service *service, const struct chunk_event *event)
 {
-    service_convert_hold(service, handle,
-                         is_tracked ? CONVERT_HOLDER_TRACKED : CONVERT_HOLDER_UNTRACKED);
-}
-
-static void chunk_copied(struct service *service, uint64_t from, uint64_t to)
-{
-    convert_holds_inherit(&module_convert(service)->holds, from, to, loop_now_ms());
-    if (converts_had_unknown_writers(service, from)) {
-        service_convert_hold(service, to, CONVERT_HOLDER_UNTRACKED);
+    if (event->kind == CHUNK_EVENT_LEASED) {
+        service_convert_hold(service, event->handle,
+                             event->is_tracked ? CONVERT_HOLDER_TRACKED : CONVERT_HOLDER_UNTRACKED);
+    } else if (event->kind == CHUNK_EVENT_COPIED) {
+        convert_holds_inherit(&module_convert(service)->holds, event->handle, event->copy,
+                              loop_now_ms());
+        if (converts_had_unknown_writers(service, event->handle)) {
+            service_convert_hold(service, event->copy, CONVERT_HOLDER_UNTRACKED);
+        }
     }
 }
 
@@ -226,6 +226,5 @@ const struct master_module convert_module = {
     .stop = service_convert_stop,
     .release = service_convert_free,
     .uses_chunk = service_convert_uses,
-    .chunk_leased = chunk_leased,
-    .chunk_copied = chunk_copied,
+    .chunk_event = chunk_event,
 };

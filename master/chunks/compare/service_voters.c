@@ -15,9 +15,11 @@ void service_note_copy(struct service *service, const struct chunk *chunk, uint1
     voters_note_copy(module_voters(service), chunk->handle, holders, count, target);
 }
 
-static void chunk_copied(struct service *service, uint64_t from, uint64_t to)
+static void chunk_event(struct service *service, const struct chunk_event *event)
 {
-    voters_inherit(module_voters(service), from, to);
+    if (event->kind == CHUNK_EVENT_COPIED) {
+        voters_inherit(module_voters(service), event->handle, event->copy);
+    }
 }
 
 static void release(struct service *service)
@@ -28,5 +30,5 @@ static void release(struct service *service)
 const struct master_module voters_module = {
     .state_bytes = sizeof(struct voters),
     .release = release,
-    .chunk_copied = chunk_copied,
+    .chunk_event = chunk_event,
 };

@@ -74,10 +74,10 @@ static enum gfs_err service_fence(struct service *service, uint64_t session, con
     return GFS_OK;
 }
 
-static void chunk_leased(struct service *service, uint64_t handle, bool is_tracked)
+static void chunk_event(struct service *service, const struct chunk_event *event)
 {
-    if (module_fence(service)->fences != NULL) {
-        service_stable_note_grant(service, handle);
+    if (event->kind == CHUNK_EVENT_LEASED && module_fence(service)->fences != NULL) {
+        service_stable_note_grant(service, event->handle);
     }
 }
 
@@ -281,5 +281,5 @@ const struct master_module fence_module = {
     .maintain = service_fence_tick,
     .release = service_fence_free,
     .fence = service_fence,
-    .chunk_leased = chunk_leased,
+    .chunk_event = chunk_event,
 };

@@ -57,9 +57,7 @@ void service_settle_want(struct service *service, uint64_t handle)
         settle->since_ms = loop_now_ms();
     }
     settle->wanted = true;
-    FOR_MODULES_WITH (chunk_in_doubt) {
-        module->chunk_in_doubt(service, handle);
-    }
+    service_chunk_event(service, (struct chunk_event){CHUNK_EVENT_IN_DOUBT, .handle = handle});
 }
 
 bool service_settle_is_wanted(const struct service *service, uint64_t handle)

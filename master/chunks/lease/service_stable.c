@@ -186,9 +186,8 @@ void service_stable_note_holder(const struct op *op, const struct lease_grant *g
     if (!is_tracked && attr.anonymous) {
         return;
     }
-    FOR_MODULES_WITH (chunk_leased) {
-        module->chunk_leased(op->service, grant->handle, is_tracked);
-    }
+    service_chunk_event(op->service, (struct chunk_event){CHUNK_EVENT_LEASED, grant->handle,
+                                                          .is_tracked = is_tracked});
     if (!is_tracked) {
         lease_note_untracked(service_leases(op->service), grant);
         service_stable_expect_change(op->service, chunk);

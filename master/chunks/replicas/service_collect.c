@@ -96,9 +96,8 @@ static bool collect_chunk(struct service *service, struct chunk *chunk)
         (void)chunk_remove_location(map, chunk, location.server);
     }
     lease_drop(service_leases(service), chunk->handle, GFS_ERR_STALE_HANDLE);
-    FOR_MODULES_WITH (chunk_collected) {
-        module->chunk_collected(service, chunk);
-    }
+    service_chunk_event(service,
+                        (struct chunk_event){CHUNK_EVENT_COLLECTED, .handle = chunk->handle});
     chunkmap_drop(map, chunk);
     return true;
 }

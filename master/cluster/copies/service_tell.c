@@ -410,13 +410,14 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
                   (unsigned long long)tell->told);
 }
 
-/* Call before a released chunk is dropped: see tell_outlives_record. */
-static void service_tell_collected(struct service *service, const struct chunk *chunk)
+/* See tell_outlives_record. */
+static void chunk_event(struct service *service, const struct chunk_event *event)
 {
-    if (service_parts(service)->inbox != NULL &&
-        chunk_codings(ns_chunkmap(service_ns(service)), chunk) > 0) {
+    struct chunkmap *map = ns_chunkmap(service_ns(service));
+    if (event->kind == CHUNK_EVENT_COLLECTED && service_parts(service)->inbox != NULL &&
+        chunk_codings(map, chunkmap_find(map, event->handle)) > 0) {
         uint8_t key[RECORD_NAME_KEY_BYTES] = {RECORD_KIND_CHUNK};
-        be64_put(key + 1, chunk->handle);
+        be64_put(key + 1, event->handle);
         tell_note(module_tell(service)->tell, key, sizeof(key));
     }
 }
@@ -533,5 +534,5 @@ const struct master_module tell_module = {
     .stop = service_tell_stop,
     .join = service_tell_join,
     .release = service_tell_free,
-    .chunk_collected = service_tell_collected,
+    .chunk_event = chunk_event,
 };

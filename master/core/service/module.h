@@ -22,6 +22,18 @@ enum service_pairing {
     SERVICE_STANDBY,
 };
 
+struct chunk_event {
+    enum {
+        CHUNK_EVENT_LEASED,    /* a client has got its lease */
+        CHUNK_EVENT_COPIED,    /* on write */
+        CHUNK_EVENT_IN_DOUBT,  /* it needs a settle round */
+        CHUNK_EVENT_COLLECTED, /* it is about to leave the chunk map */
+    } kind;
+    uint64_t handle;
+    uint64_t copy;   /* COPIED: the new handle */
+    bool is_tracked; /* LEASED: through a session that has the file open */
+};
+
 /* All members are optional. Hooks run on the metadata loop, in the order of the table. */
 struct master_module {
     size_t state_bytes; /* the core allocates it, zeroed, before any hook runs */
@@ -115,12 +127,7 @@ struct master_module {
     /* ---- chunks ---- */
     /* True while the module works on this chunk, or is creating this handle. */
     bool (*uses_chunk)(const struct service *service, uint64_t handle);
-    /* A client has got its lease. is_tracked: through a session that has the file open. */
-    void (*chunk_leased)(struct service *service, uint64_t handle, bool is_tracked);
-    void (*chunk_copied)(struct service *service, uint64_t from, uint64_t to); /* on write */
-    void (*chunk_in_doubt)(struct service *service, uint64_t handle); /* it needs a settle round */
-    void (*chunk_collected)(struct service *service,
-                            const struct chunk *chunk); /* before it goes */
+    void (*chunk_event)(struct service *service, const struct chunk_event *event);
 };
 
 enum module_id {

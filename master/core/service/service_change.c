@@ -104,6 +104,13 @@ bool service_uses_chunk(const struct service *service, uint64_t handle)
     return false;
 }
 
+void service_chunk_event(struct service *service, struct chunk_event event)
+{
+    FOR_MODULES_WITH (chunk_event) {
+        module->chunk_event(service, &event);
+    }
+}
+
 void service_save_as(struct service *service, struct changes *changes, enum service_saving how,
                      struct journal_wait *wait)
 {

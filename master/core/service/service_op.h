@@ -120,6 +120,7 @@ bool service_holds_pair(const struct service *service, const struct inode *dir);
 enum gfs_err service_check_moment(struct op *op, const struct inode *top) GFS_MUST_CHECK;
 /* True while a module works on this chunk, or is creating this handle. Its replicas must stay. */
 bool service_uses_chunk(const struct service *service, uint64_t handle);
+void service_chunk_event(struct service *service, struct chunk_event event);
 
 struct lease_grant;
 

@@ -147,9 +147,8 @@ static void replace(struct service_cow *cow, struct inode *inode)
     }
     service_raise_goal(service, inode, chunk);
     service_keepers_begin(service, chunk);
-    FOR_MODULES_WITH (chunk_copied) {
-        module->chunk_copied(service, cow->handle, cow->to_handle);
-    }
+    service_chunk_event(service, (struct chunk_event){CHUNK_EVENT_COPIED, cow->handle,
+                                                      .copy = cow->to_handle});
     log_event(LOG_DEBUG, "chunk_copied", "handle=%016llx to=%016llx replicas=%u",
               (unsigned long long)cow->handle, (unsigned long long)cow->to_handle, cow->count);
     cow->wait.done = replaced;

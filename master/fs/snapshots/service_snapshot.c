@@ -532,5 +532,5 @@ const struct master_module snapshots_module = {
     .before_name_change = service_snapshot_touch_name,
     .name_added = service_snapshot_entered,
     .is_copying = is_copying,
-    .chunk_in_doubt = service_snapshot_doubts,
+    .chunk_event = service_snapshot_chunk_event,
 };

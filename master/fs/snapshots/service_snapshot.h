@@ -127,7 +127,7 @@ enum gfs_err service_snapshot_touch_name(struct service *service,
                                          const struct ns_resolved *at) GFS_MUST_CHECK;
 void service_snapshot_entered(struct service *service, const struct ns_resolved *before);
 /* The chunk needs a settle round: pending snapshots that include it must wait for one. */
-void service_snapshot_doubts(struct service *service, uint64_t handle);
+void service_snapshot_chunk_event(struct service *service, const struct chunk_event *event);
 /* Frees those whose sessions have ended, and all if the service stops. */
 void service_snapshot_drop_unnamed(struct service *service);
 

@@ -252,17 +252,17 @@ void snapshot_enters(struct service_snapshot *snapshot, const struct inode *inod
     }
 }
 
-void service_snapshot_doubts(struct service *service, uint64_t handle)
+void service_snapshot_chunk_event(struct service *service, const struct chunk_event *event)
 {
+    if (event->kind != CHUNK_EVENT_IN_DOUBT || module_snapshots(service)->list == NULL) {
+        return;
+    }
     struct service_snapshot *snapshot;
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), handle);
-    const struct inode *owner = module_snapshots(service)->list != NULL && chunk != NULL
-                                    ? ns_chunk_owner(service_ns(service), chunk)
-                                    : NULL;
+    const struct inode *owner = service_chunk_owner(service, event->handle);
     DL_FOREACH (module_snapshots(service)->list, snapshot) {
         if (!snapshot->copying && owner != NULL &&
             ns_is_below(service_ns(service), owner, snapshot->root)) {
-            add_todo(snapshot, handle);
+            add_todo(snapshot, event->handle);
         }
     }
 }
