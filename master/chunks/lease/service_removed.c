@@ -201,5 +201,4 @@ const struct master_module removed_module = {
     .state_bytes = sizeof(struct service_removed),
     .maintain = service_removed_tick,
     .release = service_removed_free,
-    .grace_ended = service_removed_look_again,
 };

@@ -94,14 +94,6 @@ enum gfs_err service_format_reserve(struct service *service, uint32_t format,
     return err == GFS_OK ? service_upgrade_reserve(service, format, ret_detail) : err;
 }
 
-void service_format_raise(struct service *service, uint32_t format)
-{
-    if (!is_raised(service, format)) {
-        ns_format_raise(service_ns(service), format, service_changes(service));
-        service_event(service, EVENT_FORMAT_RAISED, "format=%u", format);
-    }
-}
-
 enum gfs_err request_need_format(struct op *op, struct request *request, uint8_t format)
 {
     if (request->format_reserved >= format) {
@@ -148,13 +140,7 @@ static enum gfs_err prepare(struct op *op, struct request *request)
     return request->needs_format ? request_need_format(op, request, RECORD_FORMAT_LINKS) : GFS_OK;
 }
 
-static void applied(struct service *service, const struct request *request)
-{
-    service_format_raise(service, request->format_reserved);
-}
-
 const struct master_module format_module = {
     .maintain = service_format_tick,
     .prepare = prepare,
-    .applied = applied,
 };

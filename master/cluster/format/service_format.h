@@ -33,9 +33,6 @@ enum gfs_err service_format_reserve(struct service *service, uint32_t format,
 /* The same for a change that finishes an upgrade, so only the daemons are checked. */
 enum gfs_err service_upgrade_reserve(struct service *service, uint32_t format,
                                      char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
-/* Call after the change, before service_changes is journaled. If the change failed, call
- * service_end_change instead. REQUIRES: the format was reserved in the same turn of the loop. */
-void service_format_raise(struct service *service, uint32_t format);
 /* Call in `check`, or in `apply` before it changes anything. */
 enum gfs_err request_need_format(struct op *op, struct request *request,
                                  uint8_t format) GFS_MUST_CHECK;

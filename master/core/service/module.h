@@ -57,29 +57,25 @@ struct master_module {
     /* ---- the stages of a request: pipeline.h ---- */
     /* False: it has taken the request, to refuse it or to pass it to pipeline_restart. */
     bool (*receive)(struct service *service, struct rpc_request *request);
-    /* Before authorization. *ret_why explains an error. */
+    /* Before authorization, and again when a request goes on after a wait. *ret_why explains an
+     * error. */
     enum gfs_err (*identify)(struct service *service, struct request *request,
                              const char **ret_why);
     /* In the order of guards.tbl. It calls pipeline_proceed, or takes the request. */
     void (*guard)(struct service *service, struct request *request);
     /* True: the permissions behind a denial may have changed, so the client must send it again. */
     bool (*doubts_denial)(struct service *service, const struct request *request);
-    /* In place of `guard`, for a postponed change. False: the client must send it again. */
-    bool (*may_resume)(struct service *service, const struct request *request);
     /* Refuses a change, also one that is replayed. */
     enum gfs_err (*check)(struct service *service, const struct request *request,
                           char ret_detail[RPC_DETAIL_MAX_BYTES]);
     /* These bracket the turn of the loop in which the request is service_current_request. */
     void (*enter)(struct service *service, struct request *request);
-    void (*leave)(struct service *service);
+    void (*leave)(struct service *service, const struct request *request); /* its msg may be gone */
     /* For a change that is no retry. False: it has ended the op, and the client tries again. */
     bool (*admit)(struct op *take_op, const struct request *request);
-    /* Just before and after `apply`. `applied` also runs if that fails, but only after changes. */
-    request_stage_fn *prepare;
-    void (*applied)(struct service *service, const struct request *request);
-    /* Just before and after a successful change is journaled. Then its message may be gone. */
+    request_stage_fn *prepare; /* just before `apply` */
+    /* Just before a successful change is journaled. */
     void (*commit)(struct op *op, const struct request *request);
-    void (*committed)(struct service *service, const struct request *request);
 
     /* ---- replies ---- */
     void (*describe)(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
@@ -88,9 +84,8 @@ struct master_module {
     void (*closed)(struct service *service, struct rpc_conn *conn);
 
     /* ---- the journal ---- */
-    void (*saving)(struct service *service, struct changes *changes); /* may add to the entry */
-    /* As in struct journal_observer. */
-    void (*appended)(struct service *service, const struct changes *changes, uint64_t sequence);
+    /* Before they become the next entry. It may add records, but none of inodes or names. */
+    void (*saving)(struct service *service, struct changes *changes);
     void (*durable)(struct service *service);
 
     /* ---- inodes and names: see the functions service_before_change and the like ---- */
@@ -116,8 +111,6 @@ struct master_module {
     /* A fence has moved the file's mtime, and nobody has a lease. May add to service_changes. */
     void (*file_fenced)(struct service *service, struct inode *file,
                         const struct object_identity *before);
-    void (*grace_ended)(
-        struct service *service); /* unlinked files that nobody reclaimed are gone */
     /* Calls `done` from a later tick, once no write of the session to these files can be applied.
      * unknown_files: it may have others open, through an earlier leader. NO_MEMORY. One module has
      * it. REQUIRES: the session gets no lease any more, not even for a request that is waiting. */

@@ -44,10 +44,10 @@ static const struct request *enter(struct service *service, struct request *requ
 
 static void leave(struct service *service, const struct request *outer)
 {
-    service->current = outer;
     FOR_MODULES_WITH (leave) {
-        module->leave(service);
+        module->leave(service, service->current);
     }
+    service->current = outer;
 }
 
 /* False: the op has ended. */
@@ -59,13 +59,6 @@ static bool admit(struct op *take_op, const struct request *request)
         }
     }
     return true;
-}
-
-static void committed(struct service *service, const struct request *request)
-{
-    FOR_MODULES_WITH (committed) {
-        module->committed(service, request);
-    }
 }
 
 /* ---- stages with an op --------------------------------------------------------------------- */
@@ -211,9 +204,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     ns_reset_exemptions(request->ns, former);
     if (service->changes.count != count_before) {
         assert(err != GFS_OK || !request->postponed);
-        FOR_MODULES_WITH (applied) {
-            module->applied(service, request);
-        }
+        service_format_raise(service, request->format_reserved);
     }
     return err;
 }
@@ -231,7 +222,7 @@ static void change(struct op *take_op, struct request *request)
     } else {
         record(take_op, request);
         reply(take_op, request, op_commit);
-        committed(service, request);
+        request->is_committed = true;
     }
 }
 
@@ -267,9 +258,7 @@ enum gfs_err pipeline_replay(struct op *op, struct request *request, const struc
     }
     service_save(service);
     changes_clear(&service->changes);
-    if (err == GFS_OK) {
-        committed(service, request);
-    }
+    request->is_committed = err == GFS_OK;
     leave(service, outer);
     return err;
 }
@@ -418,39 +407,31 @@ void pipeline_receive(struct service *service, struct rpc_request *take_request)
     pipeline_restart(service, take_request, false);
 }
 
-static enum gfs_err identify_again(struct op *op, struct request *ret_request, const char **ret_why)
+static enum gfs_err identify_again(struct op *op, bool is_resumed, struct request *ret_request,
+                                   const char **ret_why)
 {
     request_init(ret_request, op->service->parts.ns, op->request);
+    ret_request->is_resumed = is_resumed;
     enum gfs_err err = request_check_rollback(ret_request, ret_why);
     return err == GFS_OK ? identify(op->service, ret_request, ret_why) : err;
 }
 
-enum gfs_err pipeline_check_waiter(struct op *op)
+static enum gfs_err check_again(struct op *op, bool is_resumed)
 {
     struct request request;
     const char *why = NULL;
-    if (op->request == NULL || op->is_applied) {
-        return GFS_OK;
-    }
-    enum gfs_err err = identify_again(op, &request, &why);
+    enum gfs_err err = identify_again(op, is_resumed, &request, &why);
     return err != GFS_OK && why != NULL ? op_refuse(op, err, "%s", why) : err;
 }
 
-static enum gfs_err check_again(struct op *op, struct request *ret_request, const char **ret_why)
+enum gfs_err pipeline_check_waiter(struct op *op)
 {
-    enum gfs_err err = identify_again(op, ret_request, ret_why);
-    FOR_MODULES_WITH (may_resume) {
-        err = err == GFS_OK && !module->may_resume(op->service, ret_request) ? GFS_ERR_BUSY : err;
-    }
-    return err;
+    return op->request == NULL || op->is_applied ? GFS_OK : check_again(op, false);
 }
 
 enum gfs_err pipeline_check_again(struct op *op)
 {
-    struct request request;
-    const char *why = NULL;
-    enum gfs_err err = check_again(op, &request, &why);
-    return err != GFS_OK && why != NULL ? op_refuse(op, err, "%s", why) : err;
+    return check_again(op, true);
 }
 
 void pipeline_resume(struct op *take_op)
@@ -462,7 +443,7 @@ void pipeline_resume(struct op *take_op)
     }
     struct service *service = take_op->service;
     const char *why = NULL;
-    enum gfs_err err = check_again(take_op, &request, &why);
+    enum gfs_err err = identify_again(take_op, true, &request, &why);
     if (err != GFS_OK) {
         op_fail(take_op, err, 0, why);
         return;

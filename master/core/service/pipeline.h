@@ -10,10 +10,8 @@
  *   execute        {enter} --> [serve]; a full journal; too many ops
  *   deduplicate    a retry of a finished request --> [replay]; otherwise {admit} --> [start], or
  *   before-change  its condition, [check], {before_change} for each target, {prepare}
- *   apply          [apply] changes memory and fills service_changes; {applied}; for keys see
- *                  key_stages.h
- *   journal        {name_added}, {commit}; the changes and the operation id, as one entry;
- *                  {committed}
+ *   apply          [apply] changes memory and fills service_changes; for keys see key_stages.h
+ *   journal        {name_added}, {commit}; the changes and the operation id, as one entry; {leave}
  *   audit, reply   once the entry is durable; the rpc layer audits by gfs_msg.tbl
  *
  * Invariant: whatever `apply` changed in memory is journaled, even if it then failed.

@@ -141,6 +141,8 @@ struct request {
     const void *saved;         /* by the guard that has taken and continued it; NULL: none has */
     bool has_waited;           /* for a close lock, or for events */
     bool is_replayed;          /* an earlier leader has acknowledged it */
+    bool is_resumed;           /* it goes on after other changes, and passes no guard again */
+    bool is_committed;         /* its change has succeeded, and is journaled */
     enum gfs_err snapshot_err; /* a target lies in a snapshot, and cannot be used there */
 
     /* What the context names; set by the hook `identify`. */

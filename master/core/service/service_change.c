@@ -191,3 +191,11 @@ enum gfs_err service_check_moment(struct op *op, const struct inode *top)
     }
     return err;
 }
+
+void service_format_raise(struct service *service, uint32_t format)
+{
+    if (ns_format_number(service->parts.ns) < format) {
+        ns_format_raise(service->parts.ns, format, &service->changes);
+        service_event(service, EVENT_FORMAT_RAISED, "format=%u", format);
+    }
+}

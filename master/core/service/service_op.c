@@ -289,9 +289,6 @@ static void read_end_wait(struct op *op)
 static void on_appended(void *arg, const struct changes *changes, uint64_t sequence)
 {
     struct service *service = arg;
-    FOR_MODULES_WITH (appended) {
-        module->appended(service, changes, sequence);
-    }
     ns_pending_add(service->parts.ns, changes, sequence, !changes_empty(&service->changes));
 }
 

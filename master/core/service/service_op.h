@@ -89,6 +89,9 @@ void service_save_if_changed(struct service *service);
 /* Saves them if there are any, and releases held room. Even a failed change may have left what
  * snapshots have saved for it. */
 void service_end_change(struct service *service);
+/* Call after the change, before service_changes is journaled. If the change failed, call
+ * service_end_change instead. REQUIRES: service_format_reserve in this turn of the loop. */
+void service_format_raise(struct service *service, uint32_t format);
 /* Call before a file's data may change. ret_detail has RPC_DETAIL_MAX_BYTES, or is NULL. */
 enum gfs_err service_check_write(const struct service *service, const struct inode *file,
                                  char *ret_detail) GFS_MUST_CHECK;

@@ -36,6 +36,7 @@ bool ns_is_held(const struct inode *inode)
 void ns_hold_all(struct namespace *ns, bool on)
 {
     ns->holds_all = on;
+    ns->late_removals += !on; /* the unlinked files that nobody holds are gone now */
 }
 
 bool orphan_is_due(const struct namespace *ns, const struct inode *inode)

@@ -41,6 +41,11 @@ void session_enter(struct service *service, struct request *request)
     }
 }
 
+void session_leave(struct service *service, const struct request *request)
+{
+    session_polls_wake(service); /* watches may have been evicted */
+}
+
 void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr)
 {
     struct session *session = op_session(op);
@@ -94,14 +99,13 @@ static void note_change(const struct service *service, const struct change *chan
     sessions_changed(service_sessions(service), &noted);
 }
 
-void session_changes_appended(struct service *service, const struct changes *changes,
-                              uint64_t sequence)
+void session_changes_saving(struct service *service, struct changes *changes)
 {
     const struct sessions_counters *counters = sessions_counters(service_sessions(service));
     struct change change;
     size_t at = 0;
     while (counters->watches + counters->open_files > 0 && changes_next(changes, &at, &change)) {
-        note_change(service, &change, sequence);
+        note_change(service, &change, journal_appended(service_journal(service)) + 1);
     }
 }
 

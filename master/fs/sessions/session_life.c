@@ -93,9 +93,6 @@ static void end_grace(struct service *service)
     const struct sessions_counters *counters = sessions_counters(service_sessions(service));
     module_sessions(service)->in_grace = false;
     ns_hold_all(service_ns(service), false);
-    FOR_MODULES_WITH (grace_ended) {
-        module->grace_ended(service);
-    }
     service_wait_check(service);
     service_event(service, EVENT_GRACE_ENDED, "sessions=%u open_files=%u", counters->sessions,
                   counters->open_files);
@@ -439,9 +436,9 @@ const struct master_module sessions_module = {
     .receive = session_receive,
     .identify = request_find_session,
     .enter = session_enter,
-    .leave = session_polls_wake /* watches may have been evicted */,
+    .leave = session_leave,
     .admit = service_leases_admit,
     .describe = session_describe,
-    .appended = session_changes_appended,
+    .saving = session_changes_saving,
     .durable = session_changes_durable,
 };

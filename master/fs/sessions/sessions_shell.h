@@ -53,10 +53,10 @@ void session_work_soon(struct service *service);
 /* Hooks of the module. A request's session watches its targets from `enter` on. `receive` takes a
  * request that must follow its session's invalidations. */
 void session_enter(struct service *service, struct request *request);
+void session_leave(struct service *service, const struct request *request);
 void session_describe(const struct op *op, const struct inode *inode, Gfs__Attr *inout_attr);
 bool session_receive(struct service *service, struct rpc_request *request);
-void session_changes_appended(struct service *service, const struct changes *changes,
-                              uint64_t sequence);
+void session_changes_saving(struct service *service, struct changes *changes);
 void session_changes_durable(struct service *service);
 /* Turns a slice of the durable changes into invalidations. True: there are more. */
 bool session_changes_notify(struct service *service);

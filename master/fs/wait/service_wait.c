@@ -315,12 +315,12 @@ static void service_wait_stop(struct service *service)
     }
 }
 
-static void committed(struct service *service, const struct request *request)
+static void leave(struct service *service, const struct request *request)
 {
-    if (request_has(request, REQUEST_GROWS_FILE)) {
+    if (request->is_committed && request_has(request, REQUEST_GROWS_FILE)) {
         service_wait_wake(service, request->file.id);
     }
-    if (request_has(request, REQUEST_UNLINKS)) {
+    if (request->is_committed && request_has(request, REQUEST_UNLINKS)) {
         service_wait_check(service);
     }
 }
@@ -329,6 +329,6 @@ const struct master_module wait_module = {
     .state_bytes = sizeof(struct service_waits),
     .init = service_wait_init,
     .stop = service_wait_stop,
-    .committed = committed,
+    .leave = leave,
     .closed = service_wait_forget,
 };

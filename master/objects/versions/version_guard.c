@@ -547,7 +547,7 @@ static enum gfs_err identify(struct service *service, struct request *request, c
         request->keeps_object = twin.file == version.file &&
                                 ns_version_current(request->ns, &object).file == version.file;
     }
-    return GFS_OK;
+    return request->is_resumed && !may_resume(service, request) ? GFS_ERR_BUSY : GFS_OK;
 }
 
 static bool keeps(const struct namespace *ns, struct inode *inode)
@@ -559,7 +559,6 @@ static bool keeps(const struct namespace *ns, struct inode *inode)
 const struct master_module versions_module = {
     .identify = identify,
     .guard = guard_request,
-    .may_resume = may_resume,
     .keeps = keeps,
     .file_fenced = version_keep_id,
 };
