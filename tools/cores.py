@@ -19,7 +19,7 @@ CORE_FOLDERS = {
     "master/cluster/replication", "master/core/events", "master/core/limits", "master/core/tables",
     "master/fs/dedup", "master/fs/files", "master/fs/image", "master/fs/inodes", "master/fs/locks",
     "master/fs/retention", "master/fs/sessions", "master/fs/snapshots", "master/fs/trash",
-    "master/fs/tree", "master/objects/listing", "master/objects/versions", "master/objects/watch",
+    "master/fs/tree", "master/objects/buckets", "master/objects/versions", "master/objects/watch",
     "master/objects/accounts", "master/cluster/signin", "master/fs/rollback",
 }
 SHELLS = [
@@ -29,7 +29,7 @@ SHELLS = [
     "master/cluster/ca/ca_life.c", "master/cluster/ca/ca_*_requests.c", "master/cluster/ca/issuer*",
     "master/cluster/raft/raft_node*", "master/cluster/raft/raft_store.*",
     "master/cluster/servers/token_fill.*", "master/fs/image/image.c",
-    "master/fs/locks/close_waits.*", "master/fs/retention/retention_attrs.*",
+    "master/fs/locks/close_waits.*",
     "master/fs/sessions/early.*", "master/fs/sessions/sessions_shell.h",
     *(f"master/fs/sessions/session_{name}.c"
       for name in ("barrier", "changes", "files", "life", "scopes")),

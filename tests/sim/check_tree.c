@@ -9,7 +9,7 @@
 #include "master/fs/inodes/namespace.h"
 #include "master/fs/inodes/policy.h"
 #include "master/fs/tree/opwindow.h"
-#include "master/objects/versions/versions.h"
+#include "master/objects/buckets/buckets.h"
 
 #define TREE_PATH_BYTES 256u
 

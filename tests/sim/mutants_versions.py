@@ -2,7 +2,7 @@
 
 GUARD = "master/objects/versions/version_guard.c"
 ALTER = "master/objects/versions/version_alter.c"
-VERSIONS = "master/objects/versions/versions.c"
+VERSIONS = "master/objects/buckets/versions.c"
 
 VERSIONS_MUTANTS = [
     ("versions: a file that is being written is moved into the archive", GUARD,

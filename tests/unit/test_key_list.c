@@ -1,6 +1,6 @@
 /* Object keys and their listing against a sorted flat model, and the work that a page takes. */
 #include "key_calls.h"
-#include "master/objects/listing/key_list.h"
+#include "master/objects/buckets/key_list.h"
 
 #include <sys/param.h>
 

@@ -8,6 +8,7 @@
 #include "lease_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/wait/wait.h"
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "lease_module.h"
+#include "master/fs/retention/retention_module.h"
 
 static const char *format_name(enum ns_file_format format)
 {

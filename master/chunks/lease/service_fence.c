@@ -13,31 +13,19 @@
  */
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
 #include "lease_module.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/sessions/sessions_module.h"
+#include "master/objects/buckets/buckets.h"
 
 #define FENCE_CHUNKS_MAX 4096U  /* of all fences together; the scan waits for room */
 #define FENCE_SCAN       16384U /* files and chunks in one tick */
 #define FENCE_ROUNDS     64U    /* begun in one tick */
 #define FENCE_TOUCHES    1000U  /* in one tick */
 #define FENCE_RETRY_MS   1000U
-
-struct fence {
-    uint64_t session;
-    uint64_t began_ms;
-    service_fenced_fn *done;
-    bool unknown_files;
-    uint32_t chunk_count; /* in service_fences.chunks */
-    size_t next_file, touched_count;
-    uint32_t next_index;
-    struct fence *prev, *next;
-    size_t file_count;
-    uint64_t files[];
-};
 
 /* A chunk that the session may be able to write. */
 struct fenced_chunk {
@@ -50,33 +38,13 @@ struct fenced_chunk {
 };
 
 struct service_fences {
-    struct fence *fences;
     struct fenced_chunk *chunks;
     uint32_t chunk_count;
 };
 
-static enum gfs_err service_fence(struct service *service, uint64_t session, const uint64_t *files,
-                                  size_t file_count, bool unknown_files, service_fenced_fn *done)
-{
-    struct fence *fence = calloc(1, sizeof(*fence) + file_count * sizeof(*files));
-    if (fence == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    fence->session = session;
-    fence->began_ms = loop_now_ms();
-    fence->done = done;
-    fence->unknown_files = unknown_files;
-    fence->file_count = file_count;
-    if (file_count > 0) {
-        memcpy(fence->files, files, file_count * sizeof(*files));
-    }
-    DL_APPEND(module_fence(service)->fences, fence);
-    return GFS_OK;
-}
-
 static void chunk_event(struct service *service, const struct chunk_event *event)
 {
-    if (event->kind == CHUNK_EVENT_LEASED && module_fence(service)->fences != NULL) {
+    if (event->kind == CHUNK_EVENT_LEASED && session_fences(service) != NULL) {
         service_stable_note_grant(service, event->handle);
     }
 }
@@ -208,9 +176,7 @@ static enum gfs_err touch(struct service *service, const struct fence *fence, st
     enum gfs_err err = ns_touch(ns, file, is_written, service_wall_ms(), service_changes(service));
     if (err == GFS_OK && is_written &&
         !service_stable_was_leased(service, inode_id(file), fence->began_ms)) {
-        FOR_MODULES_WITH (file_fenced) {
-            module->file_fenced(service, file, &before);
-        }
+        ns_version_keep_id(ns, file, &before, service_wall_ms(), service_changes(service));
     }
     return err;
 }
@@ -241,25 +207,22 @@ static bool touch_files(struct service *service, struct fence *fence, uint32_t *
 /* The caller runs the effects. */
 static void service_fence_tick(struct service *service)
 {
-    struct service_fences *fences = module_fence(service);
-    if (fences->fences == NULL) {
+    if (session_fences(service) == NULL) {
         return;
     }
     uint64_t now_ms = loop_now_ms();
     uint32_t budget = FENCE_SCAN;
     struct fence *fence, *next;
-    DL_FOREACH (fences->fences, fence) {
+    DL_FOREACH (session_fences(service), fence) {
         scan(service, fence, &budget, now_ms);
     }
     raise_versions(service, now_ms);
     budget = FENCE_TOUCHES;
-    DL_FOREACH_SAFE (fences->fences, fence, next) {
+    DL_FOREACH_SAFE (session_fences(service), fence, next) {
         if (fence->next_file == fence->file_count && fence->chunk_count == 0 &&
             (!fence->unknown_files || now_ms >= inherited_expiry_ms(service)) &&
             touch_files(service, fence, &budget)) {
-            DL_DELETE(fences->fences, fence);
-            fence->done(service, fence->session);
-            free(fence);
+            session_fence_end(service, fence);
         }
     }
 }
@@ -270,16 +233,11 @@ static void service_fence_free(struct service *service)
     while (fences->chunks != NULL) {
         remove_chunk(fences, fences->chunks);
     }
-    struct fence *fence, *next;
-    DL_FOREACH_SAFE (fences->fences, fence, next) {
-        free(fence);
-    }
 }
 
 const struct master_module fence_module = {
     .state_bytes = sizeof(struct service_fences),
     .maintain = service_fence_tick,
     .release = service_fence_free,
-    .fence = service_fence,
     .chunk_event = chunk_event,
 };

@@ -17,6 +17,7 @@
 #include "common/process/process.h"
 #include "lease.h"
 #include "lease_module.h"
+#include "master/fs/retention/retention_module.h"
 #include "service_removed.h"
 
 #define REMOVED_LOOK        2000u /* leases in one tick */

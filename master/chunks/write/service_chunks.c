@@ -10,6 +10,7 @@
 #include "master/cluster/servers/servers.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/snapshots/snapshots.h"
 

@@ -4,6 +4,7 @@
 
 #include "common/masters/masters.h"
 #include "master/cluster/format/format_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/objects/keys/keys.h"
 #include "service_ca_impl.h"
 

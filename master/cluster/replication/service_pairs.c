@@ -13,7 +13,6 @@
 
 #define CLAIM_MIN_MS         3000U
 #define CLAIM_MAX_MS         10000U
-#define AWAITED_MS           2000U /* twice a client's longest pause between tries */
 #define NAME_BYTES           48U
 #define SALT_BYTES           GFS_UUID_BYTES
 #define CREDENTIAL_MAX_BYTES (256U << 10)
@@ -103,30 +102,6 @@ static void remove_snapshots(struct op *op, const struct pair_draft *draft)
     for (size_t i = 0; err == GFS_OK && i < unused_count; i++) {
         err = service_histories_remove(op->service, dir, name_of(unused[i], text));
     }
-}
-
-/* A first copy may take days, so it does not hold up the backups of the directories above. */
-enum gfs_err service_pairs_check_moment(struct op *op, const struct inode *top)
-{
-    struct service_pairs *pairs = module_pairs(op->service);
-    const struct namespace *ns = service_ns(op->service);
-    bool is_writer = (op->exemptions & EXEMPT_STANDBY) != 0;
-    if (is_writer || ns_is_view(top) || ns_file_format(top) != NS_FORMAT_DIR) {
-        return GFS_OK;
-    }
-    enum gfs_err err = GFS_OK;
-    for (size_t i = 0; i < pairs->count; i++) {
-        const Gfs__PairRecord *record = pairs->list[i].record;
-        struct inode *dir = NULL;
-        if (record->state->applying != 0 && ns_inode(ns, record->dir, &dir) == GFS_OK &&
-            (ns_is_within(ns, top, record->dir) ||
-             (record->state->is_complete && ns_is_below(ns, dir, inode_id(top))))) {
-            pairs->list[i].awaited_ms = loop_now_ms() + AWAITED_MS;
-            err =
-                op_refuse(op, GFS_ERR_STARTING, "the standby is between two states of its primary");
-        }
-    }
-    return err;
 }
 
 /* ---- the credential: chunkservers and backups get the record, but not the masters' key ---- */

@@ -1,26 +1,10 @@
-/* service_pairs: the table of pairs, their records and their snapshots. Layer 6. */
+/* service_pairs: changes the records of pairs and their snapshots. Layer 6. */
 #ifndef MASTER_REPLICATION_SERVICE_PAIRS_H
 #define MASTER_REPLICATION_SERVICE_PAIRS_H
 
+#include "master/cluster/pairs/pairs.h"
 #include "pair.h"
 #include "replication.h"
-
-#define PAIRS_MAX       64U
-#define PAIR_TEXT_BYTES 512U
-
-struct pair {
-    Gfs__PairRecord *record;
-    uint64_t claimed_ms;         /* when its writer was last heard, by loop_now_ms */
-    char error[PAIR_TEXT_BYTES]; /* of this cluster's last round */
-    char peer_error[PAIR_TEXT_BYTES];
-    uint64_t peer_own;   /* the last state of a demoted peer, as of its last call */
-    uint64_t awaited_ms; /* no round begins before, so that a waiting snapshot gets its turn */
-};
-
-struct service_pairs {
-    struct pair list[PAIRS_MAX];
-    size_t count;
-};
 
 /* A pair as it is to become. Pointers are borrowed. */
 struct pair_draft {
@@ -43,8 +27,6 @@ bool service_pairs_is_served(const struct service *service, const struct pair *p
 struct pair_draft service_pairs_draft(const struct pair *pair);
 /* The same with what a recovery of this cluster means for the pair. */
 struct pair_draft service_pairs_present(const struct service *service, const struct pair *pair);
-/* The module's hook check_moment. */
-enum gfs_err service_pairs_check_moment(struct op *op, const struct inode *top) GFS_MUST_CHECK;
 /* The snapshot that storing it would take, which needs a hold; 0: none. */
 uint64_t service_pairs_new_snapshot(const struct service *service, const struct pair_draft *draft);
 /* Takes and removes snapshots to match. The caller journals service_changes, also on an error. */

@@ -9,56 +9,11 @@
 
 #define HELD_SHARE 20U /* of the disks, by default */
 
-static enum service_pairing pairing(const struct service *service, const struct inode *inode)
-{
-    const struct service_pairs *pairs = module_pairs(service);
-    enum service_pairing found = SERVICE_UNPAIRED;
-    for (size_t i = 0; inode != NULL && i < pairs->count; i++) {
-        const Gfs__PairRecord *record = pairs->list[i].record;
-        if (!ns_is_within(service_ns(service), inode, record->dir)) {
-            continue;
-        }
-        if (!record->state->is_primary) {
-            return SERVICE_STANDBY;
-        }
-        found = SERVICE_PRIMARY;
-    }
-    return found;
-}
-
 /* ---- who may change what ---- */
 
 static bool is_standby(const struct service *service, const struct inode *inode)
 {
-    return pairing(service, inode) >= SERVICE_STANDBY;
-}
-
-static bool has_pair_below(const struct service *service, const struct inode *top,
-                           bool only_standbys)
-{
-    const struct service_pairs *pairs = module_pairs(service);
-    for (size_t i = 0; top != NULL && i < pairs->count; i++) {
-        const Gfs__PairRecord *record = pairs->list[i].record;
-        struct inode *dir = NULL;
-        if (!(only_standbys && record->state->is_primary) &&
-            ns_inode(service_ns(service), record->dir, &dir) == GFS_OK &&
-            ns_is_below(service_ns(service), dir, inode_id(top))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool holds_pair(const struct service *service, const struct inode *dir)
-{
-    return has_pair_below(service, dir, false);
-}
-
-static bool has_standby(const struct service *service)
-{
-    struct inode *root = NULL;
-    return ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
-           has_pair_below(service, root, true);
+    return service_pairing(service, inode) >= SERVICE_STANDBY;
 }
 
 /* mkdir -p must find the directories that exist. */
@@ -89,14 +44,14 @@ static enum gfs_err check_change(const struct service *service, const struct req
             continue;
         }
         if (request_changes_name(path) && path->access != NS_ACCESS_CREATE &&
-            holds_pair(service, inode)) {
+            service_holds_pair(service, inode)) {
             *ret_why = "it or a directory below it is replicated; see gfsctl replication";
             return GFS_ERR_PERM;
         }
         if (is_standby(service, inode != NULL && path->effect != REQUEST_REMOVES_NAME
                                     ? inode
                                     : path->at.dir) ||
-            (request->recursive && has_pair_below(service, inode, true))) {
+            (request->recursive && service_holds_standby(service, inode))) {
             return GFS_ERR_STANDBY;
         }
     }
@@ -232,8 +187,4 @@ const struct master_module pairs_module = {
     .each_second = each_second,
     .release = release,
     .identify = identify,
-    .pairing = pairing,
-    .has_standby = has_standby,
-    .holds_pair = holds_pair,
-    .check_moment = service_pairs_check_moment,
 };

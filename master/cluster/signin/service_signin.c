@@ -7,6 +7,7 @@
 #include "common/pack/pack.h"
 #include "common/process/process.h"
 #include "master/cluster/format/format_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "service_calls.h"
 
 #define REFRESH_MS   600000U

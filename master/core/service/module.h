@@ -11,17 +11,6 @@
 
 #include "request.h"
 
-struct object_identity;
-
-typedef void service_fenced_fn(struct service *service, uint64_t session);
-
-/* Of the replicated directory that has an inode. */
-enum service_pairing {
-    SERVICE_UNPAIRED,
-    SERVICE_PRIMARY,
-    SERVICE_STANDBY,
-};
-
 struct chunk_event {
     enum {
         CHUNK_EVENT_LEASED,    /* a client has got its lease */
@@ -89,17 +78,10 @@ struct master_module {
     void (*durable)(struct service *service);
 
     /* ---- inodes and names: see the functions service_before_change and the like ---- */
-    enum gfs_err (*check_write)(const struct namespace *ns, const struct inode *file,
-                                char *ret_detail);
     enum gfs_err (*before_change)(struct service *service, const struct inode *inode);
     enum gfs_err (*before_name_change)(struct service *service, const struct ns_resolved *at);
     void (*name_added)(struct service *service, const struct ns_resolved *before);
-    bool (*keeps)(const struct namespace *ns, struct inode *inode);
     bool (*is_copying)(const struct service *service);
-    enum service_pairing (*pairing)(const struct service *service, const struct inode *inode);
-    bool (*has_standby)(const struct service *service);
-    bool (*holds_pair)(const struct service *service, const struct inode *dir);
-    enum gfs_err (*check_moment)(struct op *op, const struct inode *top);
 
     /* ---- sessions ---- */
     /* A file at or below the inode that a mount has closed and is still writing; NULL: none. */
@@ -108,14 +90,6 @@ struct master_module {
     void (*writers_closed)(struct service *service, struct inode *file);
     /* The session has closed its last handle of the file, or has ended and is fenced. */
     void (*file_closed)(struct service *service, uint64_t session, uint64_t inode);
-    /* A fence has moved the file's mtime, and nobody has a lease. May add to service_changes. */
-    void (*file_fenced)(struct service *service, struct inode *file,
-                        const struct object_identity *before);
-    /* Calls `done` from a later tick, once no write of the session to these files can be applied.
-     * unknown_files: it may have others open, through an earlier leader. NO_MEMORY. One module has
-     * it. REQUIRES: the session gets no lease any more, not even for a request that is waiting. */
-    enum gfs_err (*fence)(struct service *service, uint64_t session, const uint64_t *files,
-                          size_t file_count, bool unknown_files, service_fenced_fn *done);
 
     /* ---- chunks ---- */
     /* True while the module works on this chunk, or is creating this handle. */

@@ -13,16 +13,6 @@ enum gfs_err request_check(struct service *service, const struct request *reques
     return err;
 }
 
-enum gfs_err service_check_write(const struct service *service, const struct inode *file,
-                                 char *ret_detail)
-{
-    enum gfs_err err = GFS_OK;
-    FOR_MODULES_WITH (check_write) {
-        err = err == GFS_OK ? module->check_write(service->parts.ns, file, ret_detail) : err;
-    }
-    return err;
-}
-
 enum gfs_err service_before_change(struct service *service, const struct inode *inode)
 {
     enum gfs_err err = GFS_OK;
@@ -58,16 +48,6 @@ void service_name_added(struct service *service, const struct ns_resolved *befor
     FOR_MODULES_WITH (name_added) {
         module->name_added(service, before);
     }
-}
-
-bool service_keeps(const struct service *service, struct inode *inode)
-{
-    FOR_MODULES_WITH (keeps) {
-        if (module->keeps(service->parts.ns, inode)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 size_t service_added_inodes(const struct service *service, const struct ns_resolved *before,
@@ -147,49 +127,6 @@ void service_end_change(struct service *service)
 {
     service_save_if_changed(service);
     changes_clear(&service->changes);
-}
-
-enum service_pairing service_pairing(const struct service *service, const struct inode *inode)
-{
-    enum service_pairing pairing = SERVICE_UNPAIRED;
-    FOR_MODULES_WITH (pairing) {
-        pairing = module->pairing(service, inode);
-    }
-    return pairing;
-}
-
-bool service_has_standby(const struct service *service)
-{
-    bool has = false;
-    FOR_MODULES_WITH (has_standby) {
-        has |= module->has_standby(service);
-    }
-    return has;
-}
-
-bool service_is_whole_standby(const struct service *service)
-{
-    struct inode *root = NULL;
-    return ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
-           service_pairing(service, root) == SERVICE_STANDBY;
-}
-
-bool service_holds_pair(const struct service *service, const struct inode *dir)
-{
-    bool holds = false;
-    FOR_MODULES_WITH (holds_pair) {
-        holds |= module->holds_pair(service, dir);
-    }
-    return holds;
-}
-
-enum gfs_err service_check_moment(struct op *op, const struct inode *top)
-{
-    enum gfs_err err = GFS_OK;
-    FOR_MODULES_WITH (check_moment) {
-        err = err == GFS_OK ? module->check_moment(op, top) : err;
-    }
-    return err;
 }
 
 void service_format_raise(struct service *service, uint32_t format)

@@ -92,9 +92,6 @@ void service_end_change(struct service *service);
 /* Call after the change, before service_changes is journaled. If the change failed, call
  * service_end_change instead. REQUIRES: service_format_reserve in this turn of the loop. */
 void service_format_raise(struct service *service, uint32_t format);
-/* Call before a file's data may change. ret_detail has RPC_DETAIL_MAX_BYTES, or is NULL. */
-enum gfs_err service_check_write(const struct service *service, const struct inode *file,
-                                 char *ret_detail) GFS_MUST_CHECK;
 /* Call before changing an inode, so that running snapshots copy its old state. May return BUSY. */
 enum gfs_err service_before_change(struct service *service,
                                    const struct inode *inode) GFS_MUST_CHECK;
@@ -109,18 +106,8 @@ void service_name_added(struct service *service, const struct ns_resolved *befor
 /* For the hook of that name: the inodes that have got a name, and their number. */
 size_t service_added_inodes(const struct service *service, const struct ns_resolved *before,
                             struct inode *ret_inodes[2]);
-/* Whether a feature keeps the contents of the file, or of the files below the directory, when they
- * lose their names. */
-bool service_keeps(const struct service *service, struct inode *inode);
 /* True while a snapshot, or other work that holds a tree, is under way. */
 bool service_is_copying(const struct service *service);
-enum service_pairing service_pairing(const struct service *service, const struct inode *inode);
-bool service_has_standby(const struct service *service);
-bool service_is_whole_standby(const struct service *service);
-/* Whether a replicated directory is at or below this one, which then keeps its name. */
-bool service_holds_pair(const struct service *service, const struct inode *dir);
-/* STARTING while a snapshot of the tree would show a state that never existed. */
-enum gfs_err service_check_moment(struct op *op, const struct inode *top) GFS_MUST_CHECK;
 /* True while a module works on this chunk, or is creating this handle. Its replicas must stay. */
 bool service_uses_chunk(const struct service *service, uint64_t handle);
 void service_chunk_event(struct service *service, struct chunk_event event);

@@ -8,6 +8,7 @@
 #include "master/core/service/core.h"
 #include "object_access.h"
 #include "publish_attrs.h"
+#include "retention_attrs.h"
 #include "service_attrs.h"
 
 #define SERVICE_FOREIGN_FILE "a file below it belongs to another user"

@@ -5,6 +5,7 @@
 #include "master/cluster/format/format_module.h"
 #include "master/fs/retention/retention_module.h"
 #include "object_access.h"
+#include "retention_attrs.h"
 #include "service_attrs.h"
 
 static enum gfs_err draft_target(struct op *op, const struct request *request,

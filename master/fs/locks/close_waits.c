@@ -21,6 +21,7 @@
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/snapshots/snapshots.h"
+#include "master/objects/buckets/buckets.h"
 
 #define WAITS_MAX   1024U
 #define WAIT_MAX_MS 1000U
@@ -87,7 +88,8 @@ static bool takes_name(const struct request *request, uint32_t index)
 
 static bool is_awaited(const struct close_waits *waits, struct inode *file)
 {
-    return is_closing(waits, 0, inode_id(file)) && service_keeps(waits->service, file);
+    return is_closing(waits, 0, inode_id(file)) &&
+           ns_keeps_versions(service_ns(waits->service), file);
 }
 
 struct inode *close_waits_below(const struct close_waits *waits, uint64_t top_id, bool only_kept)
@@ -123,7 +125,7 @@ static void plan_open(const struct close_waits *waits, const struct request *req
     bool writes = change->write != REQUEST_NO_WRITE || change->if_taken == REQUEST_OPENS_IT;
     struct inode *file;
     if (id != 0 && writes && ns_inode_live(request->ns, id, &file) == GFS_OK &&
-        service_keeps(waits->service, file)) {
+        ns_keeps_versions(service_ns(waits->service), file)) {
         wait->taken[wait->taken_count++] = id;
         asker = change->write == REQUEST_TRUNCATES ? asker : 0;
     } else if (id == 0 || request->has_waited) {
@@ -141,7 +143,7 @@ static struct close_wait plan_wait(const struct close_waits *waits, const struct
     for (uint32_t i = 0; i < request->path_count; i++) {
         struct inode *inode = request->paths[i].at.inode;
         if (inode != NULL && takes_name(request, i) && (takes_trees || !ns_is_populated(inode)) &&
-            service_keeps(waits->service, inode)) {
+            ns_keeps_versions(service_ns(waits->service), inode)) {
             wait.taken[wait.taken_count++] = inode_id(inode);
             wait.inode = wait.inode != 0 ? wait.inode : awaited_at(waits, inode);
         }
@@ -198,7 +200,7 @@ bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode)
     if (service_snapshot_is_pending(waits->service, file)) {
         return true;
     }
-    if (!service_keeps(waits->service, file)) {
+    if (!ns_keeps_versions(service_ns(waits->service), file)) {
         return false;
     }
     /* The later stages of such a request take several turns of the loop too. */

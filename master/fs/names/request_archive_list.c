@@ -7,6 +7,7 @@
 #include "master/chunks/repair/repair_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
+#include "master/fs/attributes/attributes.h"
 #include "master/fs/retention/retention_module.h"
 #include "master/fs/snapshots/snapshots.h"
 #include "master/objects/versions/versions_module.h"

@@ -1,5 +1,6 @@
 /*
- * policies: the requests about policies and quotas. Public header of master/fs/policies. Layer 6.
+ * policies: the requests about policies and quotas, and default retention. Public header of
+ * master/fs/policies. Layer 6.
  */
 #ifndef MASTER_FS_POLICIES_H
 #define MASTER_FS_POLICIES_H
@@ -9,5 +10,9 @@
 /* ---- service_policy_count.c ---- */
 /* Counts the tree below the path, then sends op->reply, a Gfs__PolicyGetReply. */
 void service_policy_count(struct op *op, const struct request *request);
+
+/* ---- default_retention.c ---- */
+/* The last session that had the file open for writing has closed it. */
+void service_retain_closed(struct service *service, struct inode *file);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * retention_module: retention and legal holds: what they refuse, and how files get them. Public
+ * retention_module: retention and legal holds: what they refuse. Public
  * header of master/fs/retention. Layer 6.
  */
 #ifndef MASTER_FS_RETENTION_MODULE_H
@@ -7,11 +7,6 @@
 
 #include "master/core/service/core.h"
 #include "retention.h"
-#include "retention_attrs.h"
 #include "service_retention.h"
-
-/* ---- service_retain.c ---- */
-/* The last session that had the file open for writing has closed it. */
-void service_retain_closed(struct service *service, struct inode *file);
 
 #endif

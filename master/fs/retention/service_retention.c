@@ -86,13 +86,19 @@ enum gfs_err service_retention_check(const struct request *request, const struct
     return err;
 }
 
-enum gfs_err service_retention_check_write(const struct namespace *ns, const struct inode *file,
-                                           char *ret_detail)
+static enum gfs_err check_write(const struct namespace *ns, const struct inode *file,
+                                char *ret_detail)
 {
     if (!service_is_retained(ns, file)) {
         return GFS_OK;
     }
     return ret_detail != NULL ? service_retention_refuse(ns, file, ret_detail) : GFS_ERR_RETAINED;
+}
+
+enum gfs_err service_check_write(const struct service *service, const struct inode *file,
+                                 char *ret_detail)
+{
+    return check_write(service_ns(service), file, ret_detail);
 }
 
 /* ---- the stage of the pipeline ---- */
@@ -167,7 +173,7 @@ static enum gfs_err check_inode(const struct request *request, const struct inod
         return check_xattr(request->ns, inode, change, ret_detail);
     }
     if (change->write == REQUEST_OPENS_TO_WRITE) {
-        return service_retention_check_write(request->ns, inode, ret_detail);
+        return check_write(request->ns, inode, ret_detail);
     }
     if (links && request_is_exempt(request, EXEMPT_CAUTION)) {
         return GFS_OK;
@@ -181,7 +187,7 @@ static enum gfs_err check_inode(const struct request *request, const struct inod
         return GFS_ERR_PERM;
     }
     return (change->mtime.is_set || links) && !ns_retention_in_grace(request->ns, inode)
-               ? service_retention_check_write(request->ns, inode, ret_detail)
+               ? check_write(request->ns, inode, ret_detail)
                : GFS_OK;
 }
 
@@ -199,7 +205,7 @@ enum gfs_err service_retention_check_request(const struct request *request,
     }
     if (err == GFS_OK && request->file.access == REQUEST_FILE_WRITE &&
         ns_inode(request->ns, request->file.id, &file) == GFS_OK) {
-        err = service_retention_check_write(request->ns, file, ret_detail);
+        err = check_write(request->ns, file, ret_detail);
     }
     return err;
 }

@@ -27,9 +27,9 @@ enum gfs_err service_retention_check_request(const struct request *request,
  * if its user has that permission. `inode` may be NULL. */
 enum gfs_err service_retention_check(const struct request *request, const struct inode *inode,
                                      char ret_detail[RPC_DETAIL_MAX_BYTES]) GFS_MUST_CHECK;
-/* The hook `check_write`. Nothing bypasses it. */
-enum gfs_err service_retention_check_write(const struct namespace *ns, const struct inode *file,
-                                           char *ret_detail) GFS_MUST_CHECK;
+/* Call before a file's data may change. Nothing bypasses it. ret_detail may be NULL. */
+enum gfs_err service_check_write(const struct service *service, const struct inode *file,
+                                 char *ret_detail) GFS_MUST_CHECK;
 
 /* An anonymous file is not: a failed PUBLISH may have left it a retention. */
 bool service_is_retained(const struct namespace *ns, const struct inode *file);

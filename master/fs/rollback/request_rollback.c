@@ -13,6 +13,7 @@
 
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/repair/repair_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/snapshots/snapshots.h"

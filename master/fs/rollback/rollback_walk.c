@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "master/objects/versions/versions.h"
+#include "master/objects/versions/version_plan.h"
 #include "step.h"
 
 #define STALLS_MAX  100U /* after which a name is given up, so that the directory opens again */

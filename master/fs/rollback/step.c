@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
-#include "master/objects/versions/versions.h"
+#include "master/objects/buckets/buckets.h"
 
 #define NESTING_MAX 64U /* of removals, which are followed back to the directory */
 

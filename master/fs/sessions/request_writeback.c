@@ -5,6 +5,7 @@
 #include <endian.h>
 #include <sys/param.h>
 
+#include "master/objects/buckets/buckets.h"
 #include "sessions_shell.h"
 
 struct grant_text {
@@ -43,7 +44,7 @@ static bool is_delegated(const struct op *op, const struct request *request,
         return false;
     }
     if (is_dir ? own_dir(op, request, at->inode) == NULL || request->change.source == REQUEST_MOVED
-               : at->inode != NULL && service_keeps(op->service, at->inode)) {
+               : at->inode != NULL && ns_keeps_versions(service_ns(op->service), at->inode)) {
         return false;
     }
     if (request_changes_name(path)) {

@@ -1,4 +1,8 @@
 /* The session and the open file that a request names. */
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
 #include "sessions_shell.h"
 
 /* Of the timeout: how long a late session defers the expiry of others. */
@@ -161,10 +165,32 @@ bool op_has_open(const struct op *op, uint64_t inode)
 enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
                            size_t file_count, bool unknown_files, service_fenced_fn *done)
 {
-    FOR_MODULES_WITH (fence) {
-        return module->fence(service, session, files, file_count, unknown_files, done);
+    struct fence *fence = calloc(1, sizeof(*fence) + file_count * sizeof(*files));
+    if (fence == NULL) {
+        return GFS_ERR_NO_MEMORY;
     }
-    return GFS_ERR_UNSUPPORTED;
+    fence->session = session;
+    fence->began_ms = loop_now_ms();
+    fence->done = done;
+    fence->unknown_files = unknown_files;
+    fence->file_count = file_count;
+    if (file_count > 0) {
+        memcpy(fence->files, files, file_count * sizeof(*files));
+    }
+    DL_APPEND(module_sessions(service)->fences, fence);
+    return GFS_OK;
+}
+
+struct fence *session_fences(const struct service *service)
+{
+    return module_sessions(service)->fences;
+}
+
+void session_fence_end(struct service *service, struct fence *take_fence)
+{
+    DL_DELETE(module_sessions(service)->fences, take_fence);
+    take_fence->done(service, take_fence->session);
+    free(take_fence);
 }
 
 uint32_t session_pace_ms(const struct service *service)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/audit/audit.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/wait/wait.h"
 #include "sessions_shell.h"
 

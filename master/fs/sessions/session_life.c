@@ -423,6 +423,10 @@ static void service_sessions_free(struct service *service)
         free(sessions_at(service_sessions(service), i)->shell);
     }
     sessions_free(service_sessions(service));
+    struct fence *unfinished, *next;
+    DL_FOREACH_SAFE (session_fences(service), unfinished, next) {
+        free(unfinished);
+    }
 }
 
 const struct master_module sessions_module = {

@@ -23,6 +23,23 @@ struct returned_change {
     request_stage_fn *check; /* before it is authorized; NULL: an earlier leader has done both */
 };
 
+typedef void service_fenced_fn(struct service *service, uint64_t session);
+
+/* A session's writes to these files are to be stopped: master/chunks/lease/service_fence.c. */
+struct fence {
+    uint64_t session;
+    uint64_t began_ms;
+    service_fenced_fn *done;
+    bool unknown_files; /* it may have others open, through an earlier leader */
+    /* The progress; at first zero. */
+    uint32_t chunk_count; /* that it still waits for */
+    size_t next_file, touched_count;
+    uint32_t next_index;
+    struct fence *prev, *next;
+    size_t file_count;
+    uint64_t files[];
+};
+
 /* ---- service_session.c: the session and the open file that a request names ---- */
 struct sessions *service_sessions(const struct service *service) SERVICE_GETTER;
 /* The active session that the request names; NULL: none. */
@@ -47,6 +64,10 @@ bool service_session_writes(const struct service *service, const struct session 
 enum gfs_err op_session_err(const struct op *op) GFS_MUST_CHECK;
 /* True if the op's handle is open, and for this inode. */
 bool op_has_open(const struct op *op, uint64_t inode);
+/* The list of unfinished fences, the oldest first. */
+struct fence *session_fences(const struct service *service);
+/* Call once no write of the session to those files can be applied. */
+void session_fence_end(struct service *service, struct fence *take_fence);
 
 /* ---- session_life.c ---- */
 /* Tells this leader from others, in RECLAIM. */

@@ -31,7 +31,8 @@ struct service_sessions {
     uint64_t leader; /* tells this leader from others, in RECLAIM */
     bool in_grace;
     struct session_shell *ending; /* in state ENDING or RELEASING: there is work to do */
-    struct loop_timer timer;      /* runs the next slice of work */
+    struct fence *fences;
+    struct loop_timer timer; /* runs the next slice of work */
     bool is_armed;
     struct loop_timer answer_timer; /* answers the KEEPALIVEs of ready sessions */
     bool answers_are_armed;
@@ -62,7 +63,8 @@ void session_changes_durable(struct service *service);
 bool session_changes_notify(struct service *service);
 
 /* ---- service_session.c ---- */
-/* Calls the hook `fence`. */
+/* Queues a struct fence; `done` is called from a later tick. NO_MEMORY. REQUIRES: the session gets
+ * no lease any more, not even for a request that is waiting. */
 enum gfs_err session_fence(struct service *service, uint64_t session, const uint64_t *files,
                            size_t file_count, bool unknown_files,
                            service_fenced_fn *done) GFS_MUST_CHECK;

@@ -1,6 +1,7 @@
 /* Decides which write delegations are granted. Layer 6. docs/internals/delegations.md. */
 #include <string.h>
 
+#include "master/cluster/pairs/pairs.h"
 #include "sessions_impl.h"
 #include "sessions_shell.h"
 

@@ -1,4 +1,5 @@
 /* SNAPSHOTS_CREATE and SNAPSHOTS_REMOVE. Layer 6. */
+#include "master/cluster/pairs/pairs.h"
 #include "snapshots.h"
 #include "snapshots.pb-c.h"
 

@@ -9,6 +9,7 @@
 
 #include "master/cluster/format/format_module.h"
 #include "master/cluster/lineage/lineage_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/fs/sessions/sessions_module.h"
 

@@ -28,6 +28,7 @@
 
 #include "gfs_progress.h"
 #include "master/chunks/lease/lease_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/cluster/servers/servers_module.h"
 #include "service_snapshot.h"
 #include "snapshots.h"

@@ -14,6 +14,7 @@
 #include "key_accounts.h"
 #include "key_secret.h"
 #include "master/cluster/format/format_module.h"
+#include "master/cluster/pairs/pairs.h"
 
 #define DEFAULT_DIRECTORY "/buckets"
 

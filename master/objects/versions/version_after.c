@@ -50,22 +50,6 @@ static void restore_id(struct service *service, const struct versions_after *aft
     }
 }
 
-/* The file may have been complete and closed, and its id in use. Only the ETag follows the mtime.
- */
-void version_keep_id(struct service *service, struct inode *file,
-                     const struct object_identity *before)
-{
-    struct namespace *ns = service_ns(service);
-    if (before->is_being_replaced || before->size_bytes == 0 || !ns_is_version(ns, file)) {
-        return;
-    }
-    struct object_identity identity = ns_identify(ns, file);
-    identity.id = before->id;
-    enum gfs_err ignored =
-        ns_identity_fix(ns, file, &identity, service_wall_ms(), service_changes(service));
-    (void)ignored;
-}
-
 void service_versions_end(struct service *service, const struct request *request,
                           const struct versions_after *after)
 {

@@ -550,15 +550,7 @@ static enum gfs_err identify(struct service *service, struct request *request, c
     return request->is_resumed && !may_resume(service, request) ? GFS_ERR_BUSY : GFS_OK;
 }
 
-static bool keeps(const struct namespace *ns, struct inode *inode)
-{
-    return ns_is_populated(inode) ? ns_versioned_bucket(ns, inode) != NULL
-                                  : ns_is_version(ns, inode);
-}
-
 const struct master_module versions_module = {
     .identify = identify,
     .guard = guard_request,
-    .keeps = keeps,
-    .file_fenced = version_keep_id,
 };

@@ -3,6 +3,7 @@
  * chunks, so the leases of the source end first, as for a snapshot. Nothing else changes the source
  * meanwhile (version_guard.c), and the request runs again in the turn that finishes the last copy.
  */
+#include "master/fs/policies/policies.h"
 #include "master/fs/retention/retention_module.h"
 #include "master/fs/snapshots/snapshots.h"
 #include "versions_impl.h"

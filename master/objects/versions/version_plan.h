@@ -1,5 +1,6 @@
 /*
- * version_plan: changes of an object's versions. Part of versions_module.h. Layer 5, pure.
+ * version_plan: changes of an object's versions. Public header of the core of
+ * master/objects/versions. Layer 5, pure.
  *
  * A change is planned first, so that the caller can prepare every name that it touches, and is then
  * applied to the same `changes` as a whole.
@@ -7,7 +8,7 @@
 #ifndef MASTER_NAMESPACE_VERSION_PLAN_H
 #define MASTER_NAMESPACE_VERSION_PLAN_H
 
-#include "versions.h"
+#include "master/objects/buckets/buckets.h"
 
 #define NS_VERSION_STEPS_MAX 4U
 
@@ -116,5 +117,13 @@ struct ns_begin {
 /* Before the file's bytes or mtime change: gives it a new version and a derived ETag. */
 enum gfs_err ns_version_begin(struct namespace *ns, struct inode *file, struct ns_begin how,
                               int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+
+/* As service_bin. */
+typedef const struct ns_bin *ns_bin_fn(void *arg, const struct ns_resolved *at, bool moves);
+/* Makes the object at this name an earlier version, without a delete marker. With `changes` NULL it
+ * only checks. INVAL: it is no current version. EXISTS: the archive has it. */
+enum gfs_err ns_version_archive_current(struct namespace *ns, const struct ns_resolved *at,
+                                        ns_bin_fn *bin, void *arg, int64_t now_ms,
+                                        struct changes *changes) GFS_MUST_CHECK;
 
 #endif

@@ -32,9 +32,6 @@ struct versions_after {
 
 /* ---- version_after.c ---- */
 
-void version_keep_id(struct service *service, struct inode *file,
-                     const struct object_identity *before);
-
 /* In the same turn, when the request has run. Its message may be gone. */
 void service_versions_end(struct service *service, const struct request *request,
                           const struct versions_after *after);

@@ -1,14 +1,13 @@
 /*
  * versions: keeps the versions of objects, whichever interface changes them.
  * Public header of master/objects/versions. Layer 6. The rules are in
- * master/objects/versions/versions.h, and docs/internals/versions.md has the drawing.
+ * master/objects/buckets/versions.h, and docs/internals/versions.md has the drawing.
  */
 #ifndef MASTER_SERVICE_VERSIONS_H
 #define MASTER_SERVICE_VERSIONS_H
 
 #include "master/core/service/core.h"
 #include "version_plan.h"
-#include "versions.h"
 
 /* ---- version_change.c ---- */
 

@@ -5,7 +5,7 @@
 
 #include "common/objects/objects.h"
 #include "master/fs/inodes/internal.h"
-#include "master/objects/versions/versions.h"
+#include "master/objects/buckets/buckets.h"
 
 #define MAY_SEARCH 1U
 #define MAY_READ   4U

@@ -4,7 +4,7 @@
 #include <utlist.h>
 
 #include "master/fs/inodes/internal.h"
-#include "master/objects/versions/versions.h"
+#include "master/objects/buckets/buckets.h"
 
 #define NAMES_MAX    2000U    /* of a file, that get an event when it changes */
 #define SEARCHED_MAX 65000U   /* of its names, among which these are sought */

@@ -1,5 +1,6 @@
 /* Finds the buckets whose notification rules cannot deliver. It reads the rules themselves, which
  * outlast the webhooks in a rebuild, a promotion or a copy. Layer 6. */
+#include "master/cluster/pairs/pairs.h"
 #include "service_watch.h"
 
 #define SLICE_BUCKETS 2000U

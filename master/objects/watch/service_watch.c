@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "master/cluster/ca/ca_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/objects/versions/versions_module.h"

@@ -1,7 +1,7 @@
 /* LIST_OBJECTS: a page of the keys below a directory. */
-#include "key_list.h"
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
+#include "master/objects/buckets/buckets.h"
 #include "object.pb-c.h"
 
 #define PAGE_ENTRIES_MAX \

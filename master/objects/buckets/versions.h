@@ -1,7 +1,6 @@
 /*
- * versions: the versions of objects in buckets that keep them. Part of versions_module.h. Public
- * header of the core of master/objects/versions. Layer 5, pure. docs/internals/versions.md has the
- * rules.
+ * versions: the versions of objects in buckets that keep them. Part of buckets.h. Layer 5,
+ * pure. docs/internals/versions.md has the rules.
  *
  *   bucket/KEY                        the current version, a plain file
  *   bucket/.s3/versions/KEY+ID        the archive: older versions, and delete markers
@@ -34,8 +33,6 @@ struct ns_version_name {
     struct ns_resolved at;
     uint8_t path[NS_KEY_PATH_MAX_BYTES];
 };
-
-/* ---- versions.c: reading ---- */
 
 /* NOT_DIR, BAD_PATH, NAME_TOO_LONG: the key leaves no room for a version id. */
 enum gfs_err ns_object_init(const struct namespace *ns, struct inode *bucket, struct ns_bytes key,
@@ -80,14 +77,12 @@ enum gfs_err ns_version_find_archived(const struct namespace *ns, const struct n
 /* For a version made now, which is to be newer than `newest`. */
 uint64_t ns_version_stamp(const struct ns_version *newest, int64_t now_ms);
 
-/* ---- version_plan.c ---- */
-
-/* As service_bin. */
-typedef const struct ns_bin *ns_bin_fn(void *arg, const struct ns_resolved *at, bool moves);
-/* Makes the object at this name an earlier version, without a delete marker. With `changes` NULL it
- * only checks. INVAL: it is no current version. EXISTS: the archive has it. */
-enum gfs_err ns_version_archive_current(struct namespace *ns, const struct ns_resolved *at,
-                                        ns_bin_fn *bin, void *arg, int64_t now_ms,
-                                        struct changes *changes) GFS_MUST_CHECK;
+/* Whether the contents of the file, or of the files below the directory, are kept as versions when
+ * they lose their names. */
+bool ns_keeps_versions(const struct namespace *ns, struct inode *inode);
+/* Call after a fence has moved the mtime of a file that may be a version. */
+void ns_version_keep_id(struct namespace *ns, struct inode *file,
+                        const struct object_identity *before, int64_t now_ms,
+                        struct changes *changes);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * key_list: the objects below a directory, in byte order of their whole keys. Part of key_list.h.
- * Floor 5, pure. Public header of master/objects/listing.
+ * key_list: the objects below a directory, in byte order of their whole keys. Part of buckets.h.
+ * Floor 5, pure.
  */
 #ifndef MASTER_NAMESPACE_KEY_LIST_H
 #define MASTER_NAMESPACE_KEY_LIST_H

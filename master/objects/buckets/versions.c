@@ -3,11 +3,11 @@
 #include <assert.h>
 #include <string.h>
 
+#include "key_list.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 #include "master/fs/retention/retention.h"
 #include "master/fs/tree/tree.h"
-#include "master/objects/listing/key_list.h"
 
 #define TEXT(text) (const uint8_t *)(text), sizeof(text) - 1
 
@@ -401,4 +401,25 @@ uint64_t ns_version_stamp(const struct ns_version *newest, int64_t now_ms)
     uint64_t stamp = now_ms > 0 ? (uint64_t)now_ms * NS_NS_PER_MS : 1;
     uint64_t least = newest->file != NULL ? min_u64(newest->id.stamp, VERSION_STAMP_MAX) + 2 : 0;
     return min_u64(stamp > least ? stamp : least, VERSION_STAMP_MAX);
+}
+
+bool ns_keeps_versions(const struct namespace *ns, struct inode *inode)
+{
+    return ns_is_populated(inode) ? ns_versioned_bucket(ns, inode) != NULL
+                                  : ns_is_version(ns, inode);
+}
+
+/* The file may have been complete and closed, and its id in use. Only the ETag follows the mtime.
+ */
+void ns_version_keep_id(struct namespace *ns, struct inode *file,
+                        const struct object_identity *before, int64_t now_ms,
+                        struct changes *changes)
+{
+    if (before->is_being_replaced || before->size_bytes == 0 || !ns_is_version(ns, file)) {
+        return;
+    }
+    struct object_identity identity = ns_identify(ns, file);
+    identity.id = before->id;
+    enum gfs_err ignored = ns_identity_fix(ns, file, &identity, now_ms, changes);
+    (void)ignored;
 }

@@ -4,9 +4,8 @@
 #include <sys/param.h>
 
 #include "master/cluster/format/format_module.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/snapshots/snapshots.h"
-#include "retention.h"
-#include "service_retention.h"
 
 #define CLOCK_SKEW_MAX_MS (15 * 60 * 1000LL) /* as between an S3 client and its server */
 #define DAY_S             86400ULL

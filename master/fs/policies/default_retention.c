@@ -11,11 +11,12 @@
 #include <stdio.h>
 
 #include "master/chunks/lease/lease_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "master/cluster/servers/servers_module.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
-#include "retention.h"
-#include "retention_module.h"
+#include "policies.h"
 
 #define RETAIN_LOOK_INODES 50000U /* in one tick */
 #define RETAIN_FILE_COST   100U   /* of those, for one that is due */
@@ -204,6 +205,5 @@ const struct master_module retention_module = {
     .release = service_retain_free,
     .check = check,
     .describe = describe,
-    .check_write = service_retention_check_write,
     .writers_closed = service_retain_closed,
 };
