@@ -175,6 +175,14 @@ static enum gfs_err check_condition(struct op *op, const struct request *request
     return op_refuse(op, GFS_ERR_PRECONDITION, "%s", why);
 }
 
+void service_format_raise(struct service *service, uint32_t format)
+{
+    if (ns_format_number(service->parts.ns) < format) {
+        ns_format_raise(service->parts.ns, format, &service->changes);
+        service_event(service, EVENT_FORMAT_RAISED, "format=%u", format);
+    }
+}
+
 /* The stages from `check` to `apply`. */
 static enum gfs_err apply(struct op *op, struct request *request)
 {

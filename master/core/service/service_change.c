@@ -128,11 +128,3 @@ void service_end_change(struct service *service)
     service_save_if_changed(service);
     changes_clear(&service->changes);
 }
-
-void service_format_raise(struct service *service, uint32_t format)
-{
-    if (ns_format_number(service->parts.ns) < format) {
-        ns_format_raise(service->parts.ns, format, &service->changes);
-        service_event(service, EVENT_FORMAT_RAISED, "format=%u", format);
-    }
-}
