@@ -32,7 +32,7 @@ SHELLS = [
     "master/fs/locks/close_waits.*",
     "master/fs/sessions/early.*", "master/fs/sessions/sessions_shell.h",
     *(f"master/fs/sessions/session_{name}.c"
-      for name in ("barrier", "changes", "files", "life", "scopes")),
+      for name in ("barrier", "changes", "files", "life", "scopes", "silence")),
     "master/fs/snapshots/snapshots.h", "master/fs/trash/trash.h",
     "master/objects/versions/versions_impl.h",
     *(f"master/objects/versions/version_{name}.c"

@@ -53,6 +53,7 @@ struct rig {
     struct journal_backend backend;
     pthread_mutex_t disk; /* held: nothing becomes durable */
     bool disk_held;
+    uint32_t epoch; /* of the next start */
     struct service *service;
     struct rpc_server *net;
     struct rpc_client *client, *other; /* of two connections */
@@ -399,6 +400,7 @@ static void rig_open(void)
     }
     fixture_open(&rig.fx);
     rig_set_options(&rig.options);
+    rig.epoch = 1;
     rig.backend = journal_backend_kv(rig.fx.kv);
 }
 
@@ -416,7 +418,7 @@ static void rig_start(void)
         .window = rig.fx.window,
         .journal = rig.journal,
         .random_seed = 7,
-        .epoch = 1,
+        .epoch = rig.epoch,
         .data_dir = rig.fx.path,
     };
     assert_int_equal(service_new(&parts, &rig.service), GFS_OK);

@@ -38,8 +38,8 @@ enum gfs_err service_session_renew(struct service *service, const struct rpc_req
         return err;
     }
     uint32_t timeout_ms = session->record.timeout_ms;
-    if (session_silent_ms(service_sessions(service), session) > timeout_ms / 2 &&
-        session_pace_ms(service) > 0) {
+    bool is_late = session_silent_ms(service_sessions(service), session) > timeout_ms / 2;
+    if ((is_late || session->state == SESSION_RECLAIMING) && session_pace_ms(service) > 0) {
         module_sessions(service)->returning_until_ms = loop_now_ms() + timeout_ms / RETURNING_PART;
     }
     if (session->state == SESSION_RECLAIMING) {
@@ -47,6 +47,10 @@ enum gfs_err service_session_renew(struct service *service, const struct rpc_req
     }
     sessions_advance(service_sessions(service), loop_now_ms());
     session_renew(service_sessions(service), session);
+    if (!session_save_silence(service, session)) {
+        *ret_why = "the session was silent, and its return is being journaled";
+        return GFS_ERR_BUSY;
+    }
     *ret_session = session;
     return GFS_OK;
 }

@@ -313,6 +313,9 @@ static void sweep(struct service *service, uint64_t now_ms)
         } else if (shell->poll != NULL && now_ms >= shell->poll_until_ms) {
             session_make_ready(table, session);
         }
+        if (session->state < SESSION_ENDING) {
+            (void)session_save_silence(service, session);
+        }
         session_barrier_expire(service, session, now_ms);
         session_narrow_scopes(service, session);
     }
@@ -364,6 +367,7 @@ static enum gfs_err inherit(struct service *service, const struct change *stored
                                     .end_journaled = record.ended,
                                     .has_record = true};
     session->shell = shell;
+    session_inherit_silence(service, session);
     const char *why = why_over(service, session);
     if (record.ended) {
         DL_APPEND(module_sessions(service)->ending, shell);

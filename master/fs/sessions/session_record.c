@@ -25,6 +25,8 @@ void session_record_put(const struct session_record *record, struct changes *cha
     stored.pid = copy.pid;
     stored.opened_ms = copy.opened_ms;
     stored.ended = copy.ended;
+    stored.silent_ms = copy.silent_ms;
+    stored.silent_epoch = copy.silent_epoch;
     stored.secret = (ProtobufCBinaryData){SESSION_SECRET_BYTES, copy.secret};
     stored.user = copy.user;
     stored.addr = copy.addr;
@@ -60,6 +62,8 @@ static bool fill(const Gfs__SessionRecord *stored, struct session_record *record
     record->pid = stored->pid;
     record->opened_ms = stored->opened_ms;
     record->ended = stored->ended;
+    record->silent_ms = stored->silent_ms;
+    record->silent_epoch = stored->silent_epoch;
     inode_filter_decode(stored->leased_dirs.data, stored->leased_dirs.len,
                         &record->scopes[SCOPE_NAMES]);
     inode_filter_decode(stored->locked_files.data, stored->locked_files.len,

@@ -16,18 +16,13 @@
 static bool set_scope(struct service *service, struct session *session, enum session_scope scope,
                       const struct inode_filter *filter)
 {
-    struct changes changes;
     assert(session->state == SESSION_ACTIVE);
-    changes_init(&changes);
-    if (!ns_format_allows(service_ns(service), RECORD_FORMAT_4) || service_is_outdated(service) ||
-        journal_full(service_journal(service)) ||
-        changes_reserve(&changes, SESSION_RECORD_MAX_BYTES) != GFS_OK) {
+    struct session_record record = session->record;
+    record.scopes[scope] = *filter;
+    if (!ns_format_allows(service_ns(service), RECORD_FORMAT_4) ||
+        !session_save(service, session, &record)) {
         return false;
     }
-    session->record.scopes[scope] = *filter;
-    session_record_put(&session->record, &changes);
-    service_save_as(service, &changes, SAVE_ASIDE, NULL);
-    changes_release(&changes);
     shell_of(session)->scope_sequence[scope] = journal_appended(service_journal(service));
     return true;
 }

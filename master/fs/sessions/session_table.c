@@ -98,12 +98,13 @@ void session_renew(const struct sessions *table, struct session *session)
 {
     if (session->state == SESSION_ACTIVE || table->clock_ms <= session->record.timeout_ms) {
         session->heard_ms = table->clock_ms;
+        session->earlier_silence_ms = 0;
     }
 }
 
 uint64_t session_silent_ms(const struct sessions *table, const struct session *session)
 {
-    return table->clock_ms - session->heard_ms;
+    return table->clock_ms - session->heard_ms + session->earlier_silence_ms;
 }
 
 bool session_is_overdue(const struct sessions *table, const struct session *session)

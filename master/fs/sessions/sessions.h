@@ -66,6 +66,7 @@ struct session_record {
     uint32_t pid;
     int64_t opened_ms; /* wall time, for display */
     bool ended;
+    uint32_t silent_ms, silent_epoch;     /* see session_silence.c */
     uint8_t secret[SESSION_SECRET_BYTES]; /* signs its open files; never sent */
     char user[SESSION_TEXT_BYTES];
     char addr[SESSION_TEXT_BYTES];
@@ -149,6 +150,7 @@ struct session {
     struct open_file *open_files;
     uint32_t open_count;
     /* The caller sets these. */
+    uint32_t earlier_silence_ms; /* before heard_ms, under earlier leaders */
     uint64_t locked_dir; /* the last directory that it has locked, as an exclusive mount does */
     enum { SESSION_CLIENT_UNKNOWN, SESSION_CLIENT_OLDER, SESSION_CLIENT_CURRENT } client_release;
     bool delays_own;       /* see session_has_urgent */
@@ -359,7 +361,7 @@ bool sessions_recall_delegations_below(struct sessions *table, uint64_t dir,
 
 /* ---- session_record.c ---------------------------------------------------------------------- */
 #define SESSION_RECORD_MAX_BYTES                             \
-    (128U + SESSION_SECRET_BYTES + 3U * SESSION_TEXT_BYTES + \
+    (144U + SESSION_SECRET_BYTES + 3U * SESSION_TEXT_BYTES + \
      SCOPE_COUNT * (INODE_FILTER_BYTES + 8U))
 /* Room for SESSION_RECORD_MAX_BYTES. */
 void session_record_put(const struct session_record *record, struct changes *changes);

@@ -49,7 +49,7 @@ struct session *op_session(const struct op *op);
 enum gfs_err service_session_find(const struct service *service, const struct rpc_request *rpc,
                                   uint64_t id, struct session **ret_session,
                                   const char **ret_why) GFS_MUST_CHECK;
-/* The same for an active one, which is renewed. RECLAIM too. */
+/* The same for an active one, which is renewed. RECLAIM and BUSY too. */
 enum gfs_err service_session_renew(struct service *service, const struct rpc_request *rpc,
                                    uint64_t id, struct session **ret_session,
                                    const char **ret_why) GFS_MUST_CHECK;

@@ -13,6 +13,7 @@ struct session_shell {
     struct held_request *held; /* by session_barrier.c; the oldest first */
     uint32_t held_count;
     uint64_t scope_sequence[SCOPE_COUNT]; /* of the entry that last changed it */
+    uint64_t silence_sequence;            /* likewise */
     uint64_t long_lease_ms;               /* when it last asked for one, on the table's clock */
     uint64_t narrowed_ms;                 /* when SCOPE_LOCKS was last reviewed, likewise */
     struct inode_filter recent_locks;     /* the files that it has locked since */
@@ -71,6 +72,14 @@ enum gfs_err session_fence(struct service *service, uint64_t session, const uint
 
 /* KeepaliveReply.pace_ms. */
 uint32_t session_pace_ms(const struct service *service);
+
+/* ---- session_silence.c ---- */
+/* Replaces the session's record, and journals it. False: the journal takes nothing now. */
+bool session_save(struct service *service, struct session *session,
+                  const struct session_record *record);
+void session_inherit_silence(const struct service *service, struct session *session);
+/* Brings the silence in its record up to date. False: that is not durable yet. */
+bool session_save_silence(struct service *service, struct session *session);
 
 /* ---- session_scopes.c ---- */
 /* Adds the directories to SCOPE_NAMES. False: that is not durable yet. */
