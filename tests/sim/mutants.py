@@ -342,7 +342,7 @@ MUTANTS = [
      "        find(server->under_way, key, key_bytes) != NULL) {"),
     ("what a truncation has not given back yet is still seen", "master/fs/inodes/inode_chunks.c",
      "    if (!file->cutting) {", "    if (true) {"),
-    ("a file grows over what is being cut off it", "master/fs/files/namespace_cut.c",
+    ("a file grows over what is being cut off it", "master/fs/inodes/inode_chunks.c",
      "return file->cutting && length_bytes > kept;", "return false;"),
     ("what is gone stays told after a pass", "master/cluster/copies/service_tell.c",
      "msg.drops = !ns_origin(service_ns(tell->service))->keeps_unknown;", "msg.drops = false;"),

@@ -18,7 +18,7 @@ ASYNC_MUTANTS = [
      "if (session == NULL || session->state != SESSION_ACTIVE ||"),
     ("async: a change is made twice", MASTER + "request_writeback.c",
      "if (msg->first_number + i > holder->number) {", "if (true) {"),
-    ("async: a new directory gets another inode", "master/fs/files/draw.c",
+    ("async: a new directory gets another inode", "master/fs/inodes/super.c",
      "draw != NULL ? draw->inode : 0;", "0;"),
     ("async: a change gets other times", MASTER + "session_apply.c",
      "request.now_ms = change->now_ms;", "request.now_ms = service_wall_ms();"),

@@ -37,7 +37,7 @@ CODING_MUTANTS = [
     ("coding: filled segments are not journaled", STRIPES,
      "        striping.filled |= segments;\n",
      "        record_put_chunk(ns, chunk, changes);\n        striping.filled |= segments;\n"
-     "        chunkmap_set_overlay(&ns->chunkmap, chunk, &striping);\n        return err;\n"),
+     "        chunkmap_set_overlay(ns_chunkmap(ns), chunk, &striping);\n        return err;\n"),
     ("coding: a replica that missed a fill stays good", "master/chunks/coding/convert_job.c",
      "if (kind == CONVERT_OVERLAY) {", "if (kind == CONVERT_OVERLAY || kind == CONVERT_FILL) {"),
     ("coding: a writer does not wait for the fill", "client/lib/write/write_window.c",

@@ -15,7 +15,7 @@ SNAPSHOT_MUTANTS = [
      "id < earlier->id && own == NULL", "false"),
     ("snapshots: others go on during a rollback", "master/core/service/service_access.c",
      "return waits ? GFS_ERR_BUSY : GFS_OK;", "return GFS_OK;"),
-    ("snapshots: a new leader forgets a rollback", "master/fs/image/image_record.c",
+    ("snapshots: a new leader forgets a rollback", "master/fs/inodes/record.c",
      "record == NULL || record->name.len > GFS_NAME_MAX_BYTES", "record == NULL || record->id > 0"),
     ("snapshots: a rollback loses its snapshot", "master/fs/snapshots/history.c",
      "snapshot == saved_by_number(ns, rollback->snapshot)", "false"),

@@ -26,6 +26,6 @@ VERSIONS_MUTANTS = [
      "(is_current || was_marker) && holds_data(&next)", "is_current && holds_data(&next)"),
     ("versions: a locked one is removed by its id", "master/objects/versions/version_change.c",
      "err = service_retention_check(request, name.at.inode, op->detail);", "err = GFS_OK;"),
-    ("versions: the journal forgets that the mtime was set", "master/fs/inodes/attrs_record.c",
+    ("versions: the journal forgets that the mtime was set", "master/fs/inodes/record.c",
      "    record->mtime_sets = inode->mtime_sets;\n", ""),
 ]

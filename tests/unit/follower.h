@@ -197,8 +197,8 @@ static inline void follower_dump_inode(const struct namespace *ns, const struct 
 
 static inline void follower_dump_rest(const struct namespace *ns, struct follower_text *text)
 {
-    for (const struct past *past = past_first(&ns->past); past != NULL;
-         past = past_next(&ns->past, past)) {
+    for (const struct past *past = past_first(&ns->trash.past); past != NULL;
+         past = past_next(&ns->trash.past, past)) {
         struct path_name name = past_name(past);
         follower_say(text,
                      "past %" PRIu64 " parent=%" PRIu64 " inode=%" PRIu64 " %" PRId64 "-%" PRId64
@@ -208,7 +208,7 @@ static inline void follower_dump_rest(const struct namespace *ns, struct followe
                      (const char *)name.data, past->keep_s, past->by_bytes, past->holds);
         follower_say(text, "lifetime %u\n", (unsigned)past->lifetime);
     }
-    const struct past_totals *kept = &ns->past.totals;
+    const struct past_totals *kept = &ns->trash.past.totals;
     follower_say(text, "kept %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", kept->entries,
                  kept->files, kept->directories, kept->bytes);
     follower_say(text,
@@ -217,8 +217,8 @@ static inline void follower_dump_rest(const struct namespace *ns, struct followe
                  "history=%" PRId64 " ids=%" PRIu64 ",%" PRIu64 " segments=%u tables=%u/%" PRIu64
                  " uses=%u extensions=%u sets=%u names=%u cutting=%zu\n",
                  ns->files, ns->directories, ns->length_bytes, ns->chunkmap.live_count,
-                 ns->chunkmap.chunks.used_count, ns->anonymous.count, ns->trash.count,
-                 HASH_COUNT(ns->policies), ns->quota_count, ns->label_count, ns->history_ms,
+                 ns->chunkmap.chunks.used_count, ns->anonymous.count, ns->trash.freeing.count,
+                 HASH_COUNT(ns->policies), ns->quota_count, ns->label_count, ns->trash.history_ms,
                  ns->inode_ids.next, ns->handle_ids.next, ns->segments.used_count,
                  ns->tables.used_count, (uint64_t)0, ns->uses.used_count,
                  ns->chunkmap.extensions.items.used_count, ns->chunkmap.stripe_sets.used_count,

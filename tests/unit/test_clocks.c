@@ -98,7 +98,7 @@ static void test_an_entry_of_an_older_release_gets_its_whole_retention(void **st
     struct fixture fx;
     begin(&fx);
     assert_int_equal(discard(&fx, "/f"), GFS_OK);
-    struct past *past = past_first(&fx.ns->past);
+    struct past *past = past_first(&fx.ns->trash.past);
     past->uptime_ms = 0;
     assert_int_equal(changes_reserve(&fx.changes, RECORD_PAST_MAX_BYTES), GFS_OK);
     record_put_past(past, &fx.changes);

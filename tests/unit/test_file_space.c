@@ -183,7 +183,7 @@ static void a_full_table_of_reservations_still_checks_quotas(void **state)
         const struct reservation one = {inode_id(file), session, 1, 10, 10};
         reservation_put(fx.ns, &one);
     }
-    assert_int_equal(fx.ns->reservations.count, NS_RESERVATIONS_MAX);
+    assert_int_equal(fx.ns->open_files.reservations.count, NS_RESERVATIONS_MAX);
     assert_int_equal(reserve(&fx, make(&fx, "/q/b"), 1, 991, 0), 0);
     assert_int_equal(reserve(&fx, make(&fx, "/q/b"), 1, 990, 0), 990);
     fixture_close(&fx);

@@ -4,7 +4,7 @@
 
 #include "master/cluster/group/formats.h"
 #include "master/core/tables/record_kind.h"
-#include "master/fs/files/format.h"
+#include "master/fs/inodes/super.h"
 
 static void reload(struct fixture *fx)
 {

@@ -86,7 +86,7 @@ static void reap(void)
 static void empty_trash(void)
 {
     pass_time(&fx, 2000);
-    while (past_first(&fx.ns->past) != NULL) {
+    while (past_first(&fx.ns->trash.past) != NULL) {
         ns_trash_expire(fx.ns, 1, 100, fx.now_ms, &fx.changes);
     }
     reap();

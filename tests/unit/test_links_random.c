@@ -270,7 +270,7 @@ static void check_nothing_leaks(struct world *world)
         (void)discard(fx, path);
     }
     pass_time(fx, 2000);
-    while (past_first(&fx->ns->past) != NULL) {
+    while (past_first(&fx->ns->trash.past) != NULL) {
         ns_trash_expire(fx->ns, 1, 100, fx->now_ms, &fx->changes);
     }
     while (ns_reap(fx->ns, 100, fx->now_ms, &fx->changes)) {
@@ -282,7 +282,7 @@ static void check_nothing_leaks(struct world *world)
         assert_int_equal(both[i]->dentries.used_count, 1);
         assert_int_equal(both[i]->links.tables.used_count + both[i]->links.bytes, 0);
         assert_int_equal(both[i]->chunkmap.live_count, 0);
-        assert_int_equal(both[i]->past.totals.bytes + both[i]->past.totals.files, 0);
+        assert_int_equal(both[i]->trash.past.totals.bytes + both[i]->trash.past.totals.files, 0);
     }
 }
 

@@ -198,7 +198,7 @@ static void check_nothing_leaks(void)
     }
     follower_restart(&world.follower, fx);
     pass_time(fx, 2000);
-    while (past_first(&fx->ns->past) != NULL) {
+    while (past_first(&fx->ns->trash.past) != NULL) {
         ns_trash_expire(fx->ns, 1, 100, fx->now_ms, &fx->changes);
     }
     tidy();

@@ -11,7 +11,7 @@
 static void open_small(struct fixture *fx)
 {
     fixture_open(fx);
-    fx->ns->past.limit = LIMIT;
+    fx->ns->trash.past.limit = LIMIT;
     pass_time(fx, 1000);
     assert_int_equal(ns_history_keep(fx->ns, true, fx->now_ms, &fx->changes), GFS_OK);
     assert_int_equal(fixture_mkdir(fx, "/home", false), GFS_OK);
@@ -39,7 +39,7 @@ static void churn(struct fixture *fx, const char *prefix, unsigned count, int64_
 
 static void trim_all(struct fixture *fx)
 {
-    fx->ns->past.limit = LIMIT;
+    fx->ns->trash.past.limit = LIMIT;
     for (unsigned turn = 0; ns_trash_is_over_limit(fx->ns); turn++) {
         assert_true(turn < 10000 && ns_trash_trim(fx->ns, 2, fx->now_ms, &fx->changes) <= 2);
     }

@@ -127,7 +127,7 @@ static void nothing_goes_if_live_files_exceed_a_lowered_limit(void **state)
     run();
     assert_false(ns_yield_ask(fx.ns, &yield, 1));
     run();
-    assert_int_equal(fx.ns->past.totals.entries, 30);
+    assert_int_equal(fx.ns->trash.past.totals.entries, 30);
     OK(discard(&fx, "/live0"));
     assert_true(ns_yield_ask(fx.ns, &yield, XATTR_BYTES));
     run();
@@ -140,7 +140,7 @@ static void the_trash_keeps_a_part_of_what_live_files_leave(void **state)
     for (unsigned i = 0; i < 40; i++) {
         make_objects("/key", 1, true);
         run();
-        assert_in_range(fx.ns->past.totals.entries, i < 6 ? i + 1 : 6, 9);
+        assert_in_range(fx.ns->trash.past.totals.entries, i < 6 ? i + 1 : 6, 9);
     }
 }
 
@@ -165,12 +165,12 @@ static void entries_whose_files_would_stay_are_kept(void **state)
     OK(discard(&fx, "/link"));
     OK(discard(&fx, "/f1"));
     make_objects("/gone", 95, true);
-    fx.ns->holds_all = true;
+    fx.ns->open_files.holds_all = true;
     run();
-    assert_int_equal(fx.ns->past.totals.entries, 97);
-    fx.ns->holds_all = false;
+    assert_int_equal(fx.ns->trash.past.totals.entries, 97);
+    fx.ns->open_files.holds_all = false;
     assert_false(ns_yield_run(fx.ns, &yield, false, 1000, fx.now_ms, &fx.changes));
-    assert_int_equal(fx.ns->past.totals.entries, 97);
+    assert_int_equal(fx.ns->trash.past.totals.entries, 97);
     run();
     assert_true(percent() <= 90 && in_trash("/link") && in_trash("/f1"));
 }

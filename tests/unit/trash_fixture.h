@@ -5,7 +5,7 @@
 #include "namespace_fixture.h"
 
 #include "master/fs/files/trash.h"
-#include "master/fs/inodes/uptime.h"
+#include "master/fs/inodes/super.h"
 
 static const struct ns_bin BIN = {.by = "10.0.0.9"};
 

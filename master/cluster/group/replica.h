@@ -47,7 +47,7 @@ uint64_t replica_applied(const struct replica *replica);
 uint64_t replica_ended(const struct replica *replica);
 /* Until this index is applied the database may be inconsistent (saved.h). */
 uint64_t replica_whole(const struct replica *replica);
-/* The format of the database (master/fs/files/format.h). Any thread. */
+/* The format of the database (master/fs/inodes/super.h). Any thread. */
 uint32_t replica_format(const struct replica *replica);
 /* The list stays valid until on_applied of its last index; one list at a time. Loop's thread. */
 void replica_apply(struct replica *replica, const struct raft_node_entry *list, size_t count);

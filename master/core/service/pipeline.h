@@ -39,6 +39,9 @@ enum gfs_err pipeline_check_waiter(struct op *op) GFS_MUST_CHECK;
 enum gfs_err pipeline_check_again(struct op *op) GFS_MUST_CHECK;
 /* Runs a postponed request again, from deduplication on. */
 void pipeline_resume(struct op *take_op);
+/* Call after the change, before service_changes is journaled. If the change failed, call
+ * service_end_change instead. REQUIRES: service_format_reserve in this turn of the loop. */
+void service_format_raise(struct service *service, uint32_t format);
 /* Checks, applies and journals a change that its client has seen done, without guards or a reply.
  * With is_replayed, an earlier leader has authorized it. */
 enum gfs_err pipeline_replay(struct op *op, struct request *request,

@@ -1,5 +1,5 @@
 /*
- * The master's clocks: drives the cluster's uptime (master/fs/inodes/uptime.h), and reports steps
+ * The master's clocks: drives the cluster's uptime (master/fs/inodes/super.h), and reports steps
  * of the wall clock.
  */
 #include <stdlib.h>

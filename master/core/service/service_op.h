@@ -89,9 +89,6 @@ void service_save_if_changed(struct service *service);
 /* Saves them if there are any, and releases held room. Even a failed change may have left what
  * snapshots have saved for it. */
 void service_end_change(struct service *service);
-/* Call after the change, before service_changes is journaled. If the change failed, call
- * service_end_change instead. REQUIRES: service_format_reserve in this turn of the loop. */
-void service_format_raise(struct service *service, uint32_t format);
 /* Call before changing an inode, so that running snapshots copy its old state. May return BUSY. */
 enum gfs_err service_before_change(struct service *service,
                                    const struct inode *inode) GFS_MUST_CHECK;

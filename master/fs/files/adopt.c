@@ -24,9 +24,9 @@ bool ns_layout_is_later(const Gfs__ChunkRecord *one, const Gfs__ChunkRecord *oth
 bool ns_chunk_is_outdated(const struct namespace *ns, const struct chunk *chunk,
                           const Gfs__ChunkRecord *later)
 {
-    const struct layout layout = chunk_layout(&ns->chunkmap, chunk);
+    const struct layout layout = chunk_layout(ns_chunkmap(ns), chunk);
     Gfs__ChunkRecord known = GFS__CHUNK_RECORD__INIT;
-    known.codings = chunk_codings(&ns->chunkmap, chunk);
+    known.codings = chunk_codings(ns_chunkmap(ns), chunk);
     known.first_part = layout.first_part;
     known.filled = (uint64_t)layout.striping.filled;
     known.filled_high = segments_high(layout.striping.filled);
@@ -38,18 +38,18 @@ static bool fits(const struct namespace *ns, const struct chunk *chunk,
                  const Gfs__ChunkRecord *later)
 {
     if (chunk_released(chunk) || chunk_is_part(chunk) || later->is_part ||
-        !record_layout_is_sane(later, ns->handle_ids.next) ||
+        !record_layout_is_sane(later, ns_handle_next(ns)) ||
         later->parts_length > chunk_size_bytes(chunk)) {
         return false;
     }
     const struct layout layout = record_layout(later);
     for (uint32_t i = 0; i < code_parts(layout.striping.code); i++) {
-        const struct chunk *part = chunkmap_find(&ns->chunkmap, layout.first_part + i);
+        const struct chunk *part = chunkmap_find(ns_chunkmap(ns), layout.first_part + i);
         if (part != NULL && chunk_released(part)) {
             return false;
         }
     }
-    return layout.first_part == 0 || chunkmap_can_attach(&ns->chunkmap, &layout);
+    return layout.first_part == 0 || chunkmap_can_attach(ns_chunkmap(ns), &layout);
 }
 
 static enum gfs_err reserve(struct namespace *ns, struct changes *changes)
@@ -57,31 +57,31 @@ static enum gfs_err reserve(struct namespace *ns, struct changes *changes)
     enum gfs_err err =
         changes_reserve(changes, (CODE_PARTS_MAX + 3) * RECORD_CHUNK_MAX_BYTES +
                                      RECORD_INODE_MAX_BYTES + RECORD_SEGMENT_MAX_BYTES);
-    return err == GFS_OK ? chunkmap_reserve_parts(&ns->chunkmap) : err;
+    return err == GFS_OK ? chunkmap_reserve_parts(ns_chunkmap(ns)) : err;
 }
 
 static void forget(struct namespace *ns, struct chunk *chunk, struct changes *changes)
 {
     record_delete_chunk(chunk, changes);
-    chunkmap_leave(&ns->chunkmap, chunk, chunk->owner);
-    chunkmap_forget(&ns->chunkmap, chunk);
+    chunkmap_leave(ns_chunkmap(ns), chunk, chunk->owner);
+    chunkmap_forget(ns_chunkmap(ns), chunk);
 }
 
 static void forget_parts(struct namespace *ns, struct chunk *chunk, struct changes *changes)
 {
     struct stripe_set set;
-    if (!chunkmap_detach(&ns->chunkmap, chunk, &set)) {
+    if (!chunkmap_detach(ns_chunkmap(ns), chunk, &set)) {
         return;
     }
     for (uint32_t i = 0; i < code_parts(set.code); i++) {
-        forget(ns, stripe_set_part(&ns->chunkmap, &set, i), changes);
+        forget(ns, stripe_set_part(ns_chunkmap(ns), &set, i), changes);
     }
 }
 
 static void attach(struct namespace *ns, struct chunk *chunk, const struct layout *layout,
                    struct changes *changes)
 {
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     bool is_new = chunkmap_find(map, layout->first_part) == NULL;
     chunkmap_attach(map, chunk, layout);
     for (uint32_t i = 0; is_new && i < code_parts(layout->striping.code); i++) {
@@ -95,7 +95,7 @@ static void attach(struct namespace *ns, struct chunk *chunk, const struct layou
 static void take_layout(struct namespace *ns, struct chunk *chunk, const Gfs__ChunkRecord *later,
                         struct changes *changes)
 {
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     struct layout layout = record_layout(later);
     layout.striping.has_overlay |= chunk->length_bytes > layout.striping.coded_bytes;
     chunk->encrypted |= later->encrypted != 0;
@@ -132,9 +132,9 @@ enum gfs_err ns_layout_adopt_copy(struct namespace *ns, struct inode *file, uint
                                   uint64_t handle, const Gfs__ChunkRecord *later,
                                   struct changes *changes)
 {
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     struct chunk *old = ns_chunk_at(ns, file, index);
-    if (old == NULL || handle <= old->handle || handle >= ns->handle_ids.next ||
+    if (old == NULL || handle <= old->handle || handle >= ns_handle_next(ns) ||
         chunkmap_find(map, handle) != NULL || later->family != chunk_family(map, old) ||
         !fits(ns, old, later)) {
         return GFS_ERR_INVAL;

@@ -6,8 +6,6 @@
 #define MASTER_FS_FILES_H
 
 #include "adopt.h"
-#include "draw.h"
-#include "format.h"
 #include "holes.h"
 #include "origins.h"
 #include "orphans.h"

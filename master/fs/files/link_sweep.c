@@ -13,7 +13,6 @@ static uint32_t sweep_table(struct namespace *ns, struct link_table *table, int6
 {
     struct inode *file = inode_at(ns, table->inode);
     const struct link_table before = *table;
-    ns->links.sweep_order = link_recheck(table, ns->links.sweep_order);
     uint32_t steps = SWEEP_TABLE_STEPS + link_refresh(ns, file);
     if (changes == NULL ||
         (file->has_links && table->nlink == before.nlink && table->primary == before.primary)) {
@@ -31,19 +30,13 @@ static uint32_t sweep_table(struct namespace *ns, struct link_table *table, int6
 
 void link_sweep(struct namespace *ns, int64_t now_ms, struct changes *changes)
 {
-    struct ns_links *links = &ns->links;
-    for (uint32_t steps = 0; links->sweep_rounds > 0 && steps < SWEEP_STEPS;) {
+    for (uint32_t steps = 0; link_sweep_is_due(ns) && steps < SWEEP_STEPS;) {
         if (changes != NULL && changes_reserve(changes, RECORD_INODE_MAX_BYTES) != GFS_OK) {
             return;
         }
-        if (links->sweep_order == 0) {
-            links->sweep_at = slab_next_used(&links->tables, links->sweep_at + 1);
-            links->sweep_order = links->sweep_at != 0;
-        }
-        if (links->sweep_at == 0) {
-            links->sweep_rounds--;
-        } else {
-            steps += sweep_table(ns, slab_at(&links->tables, links->sweep_at), now_ms, changes);
+        struct link_table *table = link_sweep_next(ns);
+        if (table != NULL) {
+            steps += sweep_table(ns, table, now_ms, changes);
         }
     }
 }

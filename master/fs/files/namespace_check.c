@@ -31,7 +31,7 @@ static bool check_file(const struct namespace *ns, struct ns_check *place, const
     place->files += place->chunk == 0;
     for (; place->chunk < count; place->chunk++) {
         const struct chunk *chunk =
-            chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, file, place->chunk));
+            chunkmap_at(ns_chunkmap(ns), inode_chunk_ref(ns, file, place->chunk));
         if (*inout_left == 0 || (chunk != NULL && !visit(arg, file, place->chunk, chunk))) {
             /* The file is counted again when the next slice resumes at its first chunk. */
             place->files -= place->chunk == 0;
@@ -51,8 +51,8 @@ bool ns_check_run(const struct namespace *ns, struct ns_check *place, const stru
     if (!top->is_dir) {
         return !check_file(ns, place, top, &left, visit, arg);
     }
-    for (uint32_t ref = slab_next_used(&ns->inodes, place->inode > 0 ? place->inode : 1); ref != 0;
-         ref = slab_next_used(&ns->inodes, ref + 1)) {
+    for (uint32_t ref = inode_next_ref(ns, place->inode > 0 ? place->inode : 1); ref != 0;
+         ref = inode_next_ref(ns, ref + 1)) {
         const struct inode *inode = inode_at(ns, ref);
         if (ref != place->inode) {
             place->inode = ref;

@@ -23,13 +23,13 @@
 
 static uint32_t cut_at_once(const struct namespace *ns)
 {
-    return ns->options.cut_at_once != 0 ? ns->options.cut_at_once : CUT_AT_ONCE;
+    return ns_options(ns)->cut_at_once != 0 ? ns_options(ns)->cut_at_once : CUT_AT_ONCE;
 }
 
 void ns_let_go_chunk(struct namespace *ns, const struct inode *file, struct chunk *chunk,
                      int64_t now_ms, struct changes *changes)
 {
-    if (chunkmap_let_go(&ns->chunkmap, chunk, inode_ref(ns, file), now_ms)) {
+    if (chunkmap_let_go(ns_chunkmap(ns), chunk, inode_ref(ns, file), now_ms)) {
         stripes_release(ns, chunk, now_ms, changes);
         record_delete_chunk(chunk, changes);
     } else {
@@ -40,7 +40,7 @@ void ns_let_go_chunk(struct namespace *ns, const struct inode *file, struct chun
 void ns_release_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
                       int64_t now_ms, struct changes *changes)
 {
-    struct chunk *chunk = chunkmap_at(&ns->chunkmap, inode_chunk_held(ns, file, chunk_index));
+    struct chunk *chunk = chunkmap_at(ns_chunkmap(ns), inode_chunk_held(ns, file, chunk_index));
     if (chunk == NULL) {
         return;
     }
@@ -73,52 +73,9 @@ size_t ns_cut_room_bytes(uint32_t chunks)
            (chunks / NS_SEGMENT + 2) * (size_t)RECORD_SEGMENT_MAX_BYTES;
 }
 
-/* ---- files that are being cut -------------------------------------------------------------- */
-enum gfs_err ns_cutting_reserve(struct namespace *ns)
-{
-    if (!ARRAY_RESERVE(ns->cutting, ns->cutting_cap, ns->cutting_count + 1)) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    return GFS_OK;
-}
-
-void ns_cutting_add(struct namespace *ns, struct inode *file)
-{
-    assert(!file->cutting && ns->cutting_count < ns->cutting_cap);
-    file->cutting = 1;
-    ns->cutting[ns->cutting_count++] = file->id;
-}
-
-void ns_cutting_remove(struct namespace *ns, struct inode *file)
-{
-    size_t at = 0;
-    while (at < ns->cutting_count && ns->cutting[at] != file->id) {
-        at++;
-    }
-    if (at < ns->cutting_count) {
-        ns->cutting[at] = ns->cutting[--ns->cutting_count];
-    }
-    file->cutting = 0;
-}
-
-bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes)
-{
-    uint64_t kept = (uint64_t)inode_chunk_count(file) << file->chunk_shift;
-    return file->cutting && length_bytes > kept;
-}
-
-bool ns_is_cutting(const struct namespace *ns)
-{
-    return ns->cutting_count > 0;
-}
-
 enum gfs_err ns_cut_run(struct namespace *ns, int64_t now_ms, struct changes *changes)
 {
-    struct inode *file = NULL;
-    while (ns->cutting_count > 0 && file == NULL) {
-        file = inode_find(ns, ns->cutting[ns->cutting_count - 1]);
-        ns->cutting_count -= file == NULL; /* reaped */
-    }
+    struct inode *file = ns_cutting_next(ns);
     if (file == NULL) {
         return GFS_OK;
     }
@@ -131,8 +88,7 @@ enum gfs_err ns_cut_run(struct namespace *ns, int64_t now_ms, struct changes *ch
     }
     ns_cut_tail(ns, file, count, now_ms, changes);
     if (file->count <= keep) {
-        file->cutting = 0;
-        ns->cutting_count--;
+        ns_cutting_remove(ns, file);
         record_put_inode(ns, file, changes);
     }
     return GFS_OK;
@@ -169,9 +125,9 @@ static enum gfs_err set_length(struct namespace *ns, struct inode *inode, uint64
     struct chunk *cut = NULL;
     if (cuts && keep > 0 && length_bytes % size != 0) {
         /* Also when no committed byte goes: uncommitted ones behind the cut must not come back. */
-        cut = chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, inode, keep - 1));
+        cut = chunkmap_at(ns_chunkmap(ns), inode_chunk_ref(ns, inode, keep - 1));
     }
-    if (cut != NULL && (cut->references > 1 || !chunk_has_replicas(&ns->chunkmap, cut))) {
+    if (cut != NULL && (cut->references > 1 || !chunk_has_replicas(ns_chunkmap(ns), cut))) {
         return GFS_ERR_BUSY;
     }
     uint32_t more = keep < inode->count ? inode->count - keep : 0;

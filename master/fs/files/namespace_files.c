@@ -11,13 +11,13 @@ struct chunk *ns_chunk_at(const struct namespace *ns, const struct inode *inode,
     if (inode->is_dir) {
         return NULL;
     }
-    return chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, inode, chunk_index));
+    return chunkmap_at(ns_chunkmap(ns), inode_chunk_ref(ns, inode, chunk_index));
 }
 
 struct inode *ns_chunk_owner(const struct namespace *ns, const struct chunk *chunk)
 {
     if (chunk_is_part(chunk) && !chunk_released(chunk)) {
-        chunk = chunkmap_at(&ns->chunkmap, chunk_stripe_set(&ns->chunkmap, chunk)->holder);
+        chunk = chunkmap_at(ns_chunkmap(ns), chunk_stripe_set(ns_chunkmap(ns), chunk)->holder);
     }
     return chunk == NULL || chunk_released(chunk) ? NULL : inode_at(ns, chunk->owner);
 }
@@ -40,19 +40,19 @@ bool ns_chunk_adopt(const struct namespace *ns, const struct inode *inode, struc
 
 uint64_t ns_chunk_family(const struct namespace *ns, const struct chunk *chunk)
 {
-    return chunk_family(&ns->chunkmap, chunk);
+    return chunk_family(ns_chunkmap(ns), chunk);
 }
 
 struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
                            uint64_t handle)
 {
-    struct chunk *chunk = chunkmap_add(&ns->chunkmap, handle);
+    struct chunk *chunk = chunkmap_add(ns_chunkmap(ns), handle);
     chunk->version = 1;
     chunk->copies = file->goal;
     chunk->encrypted = ns_label(ns, file) == LABEL_ENCRYPTED;
     chunk->size_shift = file->chunk_shift - CHUNK_SIZE_SHIFT_MIN;
-    chunkmap_hold(&ns->chunkmap, chunk, inode_ref(ns, file));
-    inode_chunk_set(ns, file, chunk_index, chunkmap_ref(&ns->chunkmap, chunk));
+    chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, file));
+    inode_chunk_set(ns, file, chunk_index, chunkmap_ref(ns_chunkmap(ns), chunk));
     return chunk;
 }
 
@@ -81,17 +81,16 @@ enum gfs_err ns_chunk_create(struct namespace *ns, struct inode *inode, uint32_t
     if (inode_chunk_ref(ns, inode, chunk_index) != 0) {
         return GFS_ERR_EXISTS;
     }
-    if (ns->handle_ids.limit == 0) {
-        return GFS_ERR_STARTING;
-    }
-    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK || ns->handle_ids.limit > NS_HANDLE_MAX) {
-        return GFS_ERR_BUSY;
-    }
-    enum gfs_err err =
-        changes_reserve(changes, RECORD_SUPER_MAX_BYTES + RECORD_CHUNK_MAX_BYTES +
-                                     RECORD_INODE_MAX_BYTES + RECORD_SEGMENT_MAX_BYTES);
+    enum gfs_err err = ns_check_handles(ns);
     if (err == GFS_OK) {
-        err = chunkmap_reserve(&ns->chunkmap);
+        err = ns_limit_check(ns, LIMIT_CHUNKS, 1);
+    }
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES + RECORD_CHUNK_MAX_BYTES +
+                                           RECORD_INODE_MAX_BYTES + RECORD_SEGMENT_MAX_BYTES);
+    }
+    if (err == GFS_OK) {
+        err = chunkmap_reserve(ns_chunkmap(ns));
     }
     if (err == GFS_OK) {
         err = inode_chunks_reserve(ns, inode, chunk_index);
@@ -99,7 +98,7 @@ enum gfs_err ns_chunk_create(struct namespace *ns, struct inode *inode, uint32_t
     if (err != GFS_OK) {
         return err;
     }
-    uint64_t handle = ns_take_id(ns, &ns->handle_ids, changes);
+    uint64_t handle = ns_new_handle(ns, changes);
     struct chunk *chunk = ns_add_chunk(ns, inode, chunk_index, handle);
     record_put_chunk(ns, chunk, changes);
     ns_put_place(ns, inode, chunk_index, changes);
@@ -129,8 +128,8 @@ static enum gfs_err version_take(struct namespace *ns, struct chunk *chunk, uint
     }
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES);
     if (err == GFS_OK) {
-        chunkmap_set_version(&ns->chunkmap, chunk, version);
-        chunk_set_keepers(&ns->chunkmap, chunk, NULL, 0); /* those of the version before */
+        chunkmap_set_version(ns_chunkmap(ns), chunk, version);
+        chunk_set_keepers(ns_chunkmap(ns), chunk, NULL, 0); /* those of the version before */
     }
     return err;
 }
@@ -162,13 +161,13 @@ enum gfs_err ns_chunk_reserve_keepers(struct namespace *ns, const struct chunk *
                                       struct changes *changes)
 {
     enum gfs_err err = changes_reserve(changes, 2 * RECORD_CHUNK_MAX_BYTES);
-    return err == GFS_OK ? chunk_reserve_keepers(&ns->chunkmap, chunk) : err;
+    return err == GFS_OK ? chunk_reserve_keepers(ns_chunkmap(ns), chunk) : err;
 }
 
 void ns_chunk_set_keepers(struct namespace *ns, struct chunk *chunk, const uint32_t *hosts,
                           size_t count, struct changes *changes)
 {
-    chunk_set_keepers(&ns->chunkmap, chunk, hosts, count);
+    chunk_set_keepers(ns_chunkmap(ns), chunk, hosts, count);
     record_put_chunk(ns, chunk, changes);
 }
 

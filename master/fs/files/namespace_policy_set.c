@@ -32,8 +32,8 @@ static void policy_set_one(const struct namespace *ns, struct inode *dir, struct
                            const struct policy_change *change)
 {
     if (change->key == POLICY_GOAL) {
-        bool is_root = inode_ref(ns, dir) == ns->root;
-        uint32_t above = is_root ? ns->options.goal_default : 0;
+        bool is_root = dir == ns_root(ns);
+        uint32_t above = is_root ? ns_options(ns)->goal_default : 0;
         dir->goal = change->unset ? above : change->value;
         dir->goal_is_set = !change->unset;
     } else if (change->unset) {

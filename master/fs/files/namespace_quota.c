@@ -10,12 +10,10 @@
  * Whatever makes something grow asks here first, before it has changed anything. What does not grow
  * is never refused, even where more is used than a quota allows.
  */
-#include <stdio.h>
 
 #include "master/fs/inodes/internal.h"
 #include "reservations.h"
 
-#define QUOTA_PATH_BYTES 96u /* of the directory's path in an error; of a longer one the end */
 /* A reservation exceeds the need by at most this fraction of the remaining quota. */
 #define QUOTA_EXTRA_SHARE 64U
 
@@ -34,7 +32,7 @@ static bool quota_passes(struct namespace *ns, const struct inode *dir, enum pol
         (used <= limit && (uint64_t)more <= limit - used)) {
         return false;
     }
-    ns->refusal = (struct ns_refusal){dir->id, key, limit, used, (uint64_t)more};
+    ns_note_refusal(ns, (struct ns_refusal){dir->id, key, limit, used, (uint64_t)more});
     return true;
 }
 
@@ -54,10 +52,10 @@ static uint64_t reserved_below(const struct namespace *ns, const struct inode *d
                                const struct inode *except, uint64_t wanted_bytes)
 {
     uint64_t limit;
-    uint64_t most_bytes = dir_use_at(ns, dir)->bytes + ns->reservations.bytes;
+    uint64_t most_bytes = dir_use_at(ns, dir)->bytes + reservations_bytes(ns);
     if (!quota_limit(policy_at(ns, dir), POLICY_QUOTA_BYTES, &limit) ||
         (most_bytes <= limit && wanted_bytes <= limit - most_bytes)) {
-        return ns->reservations.bytes;
+        return reservations_bytes(ns);
     }
     uint64_t bytes = 0;
     uint32_t at = 0;
@@ -80,7 +78,7 @@ enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const st
     /* Reserved growth yields to no other reservation, should the quota have been lowered. */
     bool yields = growth->bytes > 0 && (growth->file == NULL ||
                                         (uint64_t)growth->bytes > reservation_of(ns, growth->file));
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
+    for (; policy_any_quota(ns) && dir != NULL; dir = inode_parent(ns, dir)) {
         if (policy_at(ns, dir) == NULL || (from != NULL && ns_is_below(ns, from, dir->id))) {
             continue;
         }
@@ -104,7 +102,7 @@ static bool has_quota(const struct namespace *ns, const struct inode *dir)
 
 const struct inode *quota_root(const struct namespace *ns, const struct inode *dir)
 {
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
+    for (; policy_any_quota(ns) && dir != NULL; dir = inode_parent(ns, dir)) {
         if (has_quota(ns, dir)) {
             return dir;
         }
@@ -240,7 +238,7 @@ bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_
 {
     bool is_limited = false;
     const struct inode *dir = charged_dir(ns, inode);
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
+    for (; policy_any_quota(ns) && dir != NULL; dir = inode_parent(ns, dir)) {
         const struct policy *policy = policy_at(ns, dir);
         uint64_t limit;
         if (policy == NULL || !quota_limit(policy, key, &limit)) {
@@ -261,7 +259,7 @@ bool ns_room(const struct namespace *ns, const struct inode *inode, enum policy_
 bool ns_has_byte_quota(const struct namespace *ns, const struct inode *inode)
 {
     const struct inode *dir = charged_dir(ns, inode);
-    for (; ns->quota_count > 0 && dir != NULL; dir = inode_parent(ns, dir)) {
+    for (; policy_any_quota(ns) && dir != NULL; dir = inode_parent(ns, dir)) {
         const struct policy *policy = policy_at(ns, dir);
         uint64_t limit;
         if (policy != NULL && quota_limit(policy, POLICY_QUOTA_BYTES, &limit)) {
@@ -276,8 +274,8 @@ void ns_quotas_visit(struct namespace *ns, uint64_t *inout_dir, uint32_t look, n
 {
     const struct inode *first = inode_find(ns, *inout_dir);
     struct policy *policy =
-        first != NULL && first->has_policy ? policy_at(ns, first) : ns->policies;
-    for (; ns->quota_count > 0 && policy != NULL; policy = policy->hh.next) {
+        first != NULL && first->has_policy ? policy_at(ns, first) : policy_first(ns);
+    for (; policy_any_quota(ns) && policy != NULL; policy = policy->hh.next) {
         if (look-- == 0) {
             *inout_dir = policy->inode;
             return;
@@ -296,21 +294,4 @@ void ns_quotas_visit(struct namespace *ns, uint64_t *inout_dir, uint32_t look, n
         }
     }
     *inout_dir = 0;
-}
-
-void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_bytes)
-{
-    const struct ns_refusal *refusal = &ns->refusal;
-    const struct inode *dir = inode_find(ns, refusal->dir);
-    uint8_t path[GFS_PATH_MAX_BYTES];
-    size_t bytes = dir != NULL ? ns_path(ns, dir, path, sizeof(path)) : 0;
-    size_t begin = bytes > QUOTA_PATH_BYTES ? bytes - QUOTA_PATH_BYTES : 0;
-    if (bytes > sizeof(path)) {
-        begin = bytes = 0;
-    }
-    snprintf(ret_text, text_bytes, "%s%.*s has quota_%s=%llu, uses %llu, and %llu more are needed",
-             begin > 0 ? "..." : "", (int)(bytes - begin), (const char *)path + begin,
-             refusal->key == POLICY_QUOTA_BYTES ? "bytes" : "files",
-             (unsigned long long)refusal->limit, (unsigned long long)refusal->used,
-             (unsigned long long)refusal->more);
 }

@@ -10,8 +10,7 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
     if (old == NULL || old->length_bytes != 0) {
         return GFS_ERR_INVAL;
     }
-    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK ||
-        ns->handle_ids.limit > UINT64_MAX - NS_ID_RANGE) {
+    if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK || ns_check_handles(ns) == GFS_ERR_BUSY) {
         return GFS_ERR_BUSY;
     }
     /* Reserve all that ns_chunk_create needs before releasing anything. */
@@ -19,7 +18,7 @@ enum gfs_err ns_chunk_renew(struct namespace *ns, struct inode *inode, uint32_t 
         changes_reserve(changes, RECORD_SUPER_MAX_BYTES + 3 * RECORD_CHUNK_MAX_BYTES +
                                      RECORD_INODE_MAX_BYTES + RECORD_SEGMENT_MAX_BYTES);
     if (err == GFS_OK) {
-        err = chunkmap_reserve(&ns->chunkmap);
+        err = chunkmap_reserve(ns_chunkmap(ns));
     }
     if (err == GFS_OK) {
         err = inode_chunks_reserve(ns, inode, index);

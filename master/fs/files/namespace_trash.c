@@ -1,5 +1,5 @@
 /*
- * Giving back what was removed, and finding anonymous files nobody writes any more.
+ * Giving back what was removed.
  *
  * A removed tree loses its name at once and goes to the trash whole; ns_reap then takes it apart
  * from the leaves, a bounded number of steps at a time, so that removing a million files neither
@@ -41,9 +41,7 @@ void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struc
 void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes)
 {
     assert(!inode->has_links && !inode->held && !inode->orphan);
-    link_sweep_request(ns, inode);
-    inode->trash = 1;
-    ns_list_append(ns, &ns->trash, inode);
+    ns_begin_freeing(ns, inode);
     record_put_inode(ns, inode, changes);
 }
 
@@ -61,7 +59,7 @@ uint32_t ns_release_dentry(struct namespace *ns, struct dentry *dentry, int64_t 
     uint32_t steps = link_refresh(ns, inode);
     if (inode_nlink(ns, inode) != nlink) {
         ns_stamp(ns, inode, NS_STAMP_CTIME | NS_STAMP_UNSAVED,
-                 now_ms != CHUNK_AT_ONCE_MS ? now_ms : ns->stamp_ms);
+                 now_ms != CHUNK_AT_ONCE_MS ? now_ms : ns_last_stamp_ms(ns));
     }
     record_put_inode(ns, inode, changes);
     return steps;
@@ -72,11 +70,10 @@ static uint32_t orphans_reap(struct namespace *ns, uint32_t max, int64_t now_ms,
                              struct changes *changes)
 {
     uint32_t done = 0;
-    for (; done < max && !ns->holds_all && ns->orphans.first != 0; done++) {
+    for (struct inode *file; done < max && (file = orphan_next_closed(ns)) != NULL; done++) {
         if (changes_reserve(changes, RECORD_INODE_MAX_BYTES + RECORD_CHUNK_MAX_BYTES) != GFS_OK) {
             break;
         }
-        struct inode *file = ns_list_first(ns, &ns->orphans);
         assert(file->orphan && !file->held);
         orphan_end(ns, file);
         if (inode_dentry(ns, file)->kept) {
@@ -90,7 +87,7 @@ static uint32_t orphans_reap(struct namespace *ns, uint32_t max, int64_t now_ms,
 
 bool ns_is_being_freed(const struct namespace *ns, const struct inode *file)
 {
-    if (ns->trash.first == 0 || file->has_links || orphan_is_due(ns, file)) {
+    if (trash_state(ns)->freeing.first == 0 || file->has_links || orphan_is_due(ns, file)) {
         return false;
     }
     const struct dentry *top = inode_dentry(ns, file);
@@ -98,7 +95,7 @@ bool ns_is_being_freed(const struct namespace *ns, const struct inode *file)
         top = dentry_above(ns, top);
     }
     /* A snapshot without a name has the mark too, but joins the list only when it is released. */
-    bool is_listed = top->left != 0 || top == dentry_at(ns, ns->trash.first);
+    bool is_listed = top->left != 0 || top == dentry_at(ns, trash_state(ns)->freeing.first);
     return dentry_inode(ns, top)->trash && is_listed;
 }
 
@@ -142,7 +139,7 @@ static uint32_t ns_reap_step(struct namespace *ns, int64_t now_ms, struct change
         record_delete_name(ns, dentry, changes);
         entries_remove(ns, dentry);
     } else {
-        ns_list_remove(ns, &ns->trash, leaf);
+        ns_list_remove(ns, &trash_state(ns)->freeing, leaf);
     }
     if (stays) {
         return work + ns_release_dentry(ns, dentry, now_ms, changes) / REAP_STEPS;
@@ -156,45 +153,13 @@ bool ns_reap(struct namespace *ns, uint32_t max, int64_t now_ms, struct changes 
 {
     link_sweep(ns, now_ms, changes);
     uint32_t done = orphans_reap(ns, max, now_ms, changes);
-    struct dentry *at = dentry_at(ns, ns->trash.first);
+    struct dentry *at = dentry_at(ns, trash_state(ns)->freeing.first);
     for (uint32_t work = 1; done < max && at != NULL && work > 0; done += work) {
         at = ns_reap_leaf(ns, at);
-        bool at_once = dentry_at(ns, ns->trash.first)->at_once;
+        bool at_once = dentry_at(ns, trash_state(ns)->freeing.first)->at_once;
         work = ns_reap_step(ns, at_once ? CHUNK_AT_ONCE_MS : now_ms, changes, &at);
-        at = at != NULL ? at : dentry_at(ns, ns->trash.first);
+        at = at != NULL ? at : dentry_at(ns, trash_state(ns)->freeing.first);
     }
-    return ns->trash.first != 0 || ns->links.sweep_rounds > 0 ||
-           (ns->orphans.first != 0 && !ns->holds_all);
-}
-
-/* ---- anonymous files ----------------------------------------------------------------------- */
-void ns_anonymous_touch(struct namespace *ns, struct inode *inode, int64_t now_ms)
-{
-    if (inode->anonymous) {
-        ns_list_remove(ns, &ns->anonymous, inode);
-        inode_dentry(ns, inode)->seen_ms = now_ms;
-        ns_list_append(ns, &ns->anonymous, inode);
-    }
-}
-
-void ns_anonymous_begin(struct namespace *ns, int64_t now_ms)
-{
-    for (uint32_t ref = ns->anonymous.first; ref != 0; ref = dentry_at(ns, ref)->right) {
-        dentry_at(ns, ref)->seen_ms = now_ms;
-    }
-}
-
-struct inode *ns_anonymous_oldest(const struct namespace *ns, int64_t *ret_seen_ms)
-{
-    struct inode *inode = ns_list_first(ns, &ns->anonymous);
-    if (inode != NULL) {
-        *ret_seen_ms = inode_dentry(ns, inode)->seen_ms;
-    }
-    return inode;
-}
-
-/* ---- the beginning -------------------------------------------------------------------------- */
-uint64_t ns_removals(const struct namespace *ns)
-{
-    return ns->past.next_seq + ns->late_removals + 1;
+    return trash_state(ns)->freeing.first != 0 || link_sweep_is_due(ns) ||
+           orphan_next_closed(ns) != NULL;
 }

@@ -1,4 +1,4 @@
-/* Invariant: ns->orphans lists exactly the orphans that are not held. */
+/* Invariant: the list has exactly the orphans that are not held. */
 #include "orphans.h"
 
 #include <assert.h>
@@ -11,7 +11,7 @@ void ns_hold(struct namespace *ns, struct inode *inode)
         return;
     }
     if (inode->orphan) {
-        ns_list_remove(ns, &ns->orphans, inode);
+        ns_list_remove(ns, &open_file_state(ns)->orphans, inode);
     }
     inode->held = 1;
 }
@@ -23,9 +23,9 @@ void ns_unhold(struct namespace *ns, struct inode *inode)
     }
     inode->held = 0;
     if (inode->orphan) {
-        ns_list_append(ns, &ns->orphans, inode);
+        ns_list_append(ns, &open_file_state(ns)->orphans, inode);
     }
-    ns->late_removals += ns_is_removed(ns, inode);
+    open_file_state(ns)->late_removals += ns_is_removed(ns, inode);
 }
 
 bool ns_is_held(const struct inode *inode)
@@ -35,13 +35,24 @@ bool ns_is_held(const struct inode *inode)
 
 void ns_hold_all(struct namespace *ns, bool on)
 {
-    ns->holds_all = on;
-    ns->late_removals += !on; /* the unlinked files that nobody holds are gone now */
+    open_file_state(ns)->holds_all = on;
+    open_file_state(ns)->late_removals +=
+        !on; /* the unlinked files that nobody holds are gone now */
+}
+
+bool ns_holds_all(const struct namespace *ns)
+{
+    return open_file_state(ns)->holds_all;
+}
+
+struct inode *orphan_next_closed(const struct namespace *ns)
+{
+    return ns_holds_all(ns) ? NULL : ns_list_first(ns, &open_file_state(ns)->orphans);
 }
 
 bool orphan_is_due(const struct namespace *ns, const struct inode *inode)
 {
-    return !inode->is_dir && !inode->saved && (inode->held || ns->holds_all);
+    return !inode->is_dir && !inode->saved && (inode->held || open_file_state(ns)->holds_all);
 }
 
 void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir)
@@ -51,7 +62,7 @@ void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir)
     file->orphan = 1;
     inode_dentry(ns, file)->since_ms = quota_dir; /* see orphan_quota_id */
     if (!file->held) {
-        ns_list_append(ns, &ns->orphans, file);
+        ns_list_append(ns, &open_file_state(ns)->orphans, file);
     }
 }
 
@@ -63,7 +74,7 @@ void orphan_begin(struct namespace *ns, struct inode *file, uint64_t quota_dir)
 
 void orphan_charge_all(struct namespace *ns)
 {
-    for (const struct dentry *at = dentry_at(ns, ns->orphans.first); at != NULL;
+    for (const struct dentry *at = dentry_at(ns, open_file_state(ns)->orphans.first); at != NULL;
          at = dentry_at(ns, at->right)) {
         orphan_charge(ns, dentry_inode(ns, at), dentry_inode(ns, at)->length_bytes);
     }
@@ -76,7 +87,7 @@ void orphan_end(struct namespace *ns, struct inode *file)
     }
     orphan_charge(ns, file, -(uint64_t)file->length_bytes);
     if (!file->held) {
-        ns_list_remove(ns, &ns->orphans, file);
+        ns_list_remove(ns, &open_file_state(ns)->orphans, file);
     }
     inode_dentry(ns, file)->since_ms = 0;
     file->orphan = 0;

@@ -35,5 +35,6 @@ bool ns_is_being_freed(const struct namespace *ns, const struct inode *file);
 /* While on, any file may be open: those that would be freed become orphans, and orphans count as
  * held. */
 void ns_hold_all(struct namespace *ns, bool on);
+bool ns_holds_all(const struct namespace *ns);
 
 #endif

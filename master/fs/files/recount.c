@@ -28,11 +28,11 @@ struct recount {
 
 enum gfs_err recount_new(struct namespace *ns, struct recount **ret_recount)
 {
-    if (ns->recounted != NULL) {
+    if (ns_chunkmap(ns)->seen != NULL) {
         return GFS_ERR_BUSY;
     }
     struct recount *recount = calloc(1, sizeof(*recount));
-    uint32_t chunks = ns->chunkmap.chunks.next;
+    uint32_t chunks = ns_chunkmap(ns)->chunks.next;
     uint32_t *seen = calloc(chunks + 1u, sizeof(*seen));
     if (recount == NULL || seen == NULL) {
         free(recount);
@@ -40,9 +40,9 @@ enum gfs_err recount_new(struct namespace *ns, struct recount **ret_recount)
         return GFS_ERR_NO_MEMORY;
     }
     recount->ns = ns;
-    ns->recounted = &recount->watch;
-    ns->chunkmap.seen = seen;
-    ns->chunkmap.seen_count = chunks;
+    dir_use_watch(ns, &recount->watch);
+    ns_chunkmap(ns)->seen = seen;
+    ns_chunkmap(ns)->seen_count = chunks;
     *ret_recount = recount;
     return GFS_OK;
 }
@@ -50,10 +50,10 @@ enum gfs_err recount_new(struct namespace *ns, struct recount **ret_recount)
 void recount_free(struct recount *recount)
 {
     if (recount != NULL) {
-        free(recount->ns->chunkmap.seen);
-        recount->ns->chunkmap.seen = NULL;
-        recount->ns->chunkmap.seen_count = 0;
-        recount->ns->recounted = NULL;
+        free(ns_chunkmap(recount->ns)->seen);
+        ns_chunkmap(recount->ns)->seen = NULL;
+        ns_chunkmap(recount->ns)->seen_count = 0;
+        dir_use_watch(recount->ns, NULL);
         free(recount);
     }
 }
@@ -93,7 +93,7 @@ static void check_entry(struct recount *recount, const struct dentry *dentry, ui
 static void count_links(struct recount *recount, const struct inode *file, uint32_t *inout_left)
 {
     const struct namespace *ns = recount->ns;
-    if (ns->links.sweep_rounds > 0 && file->has_links) {
+    if (link_sweep_is_due(ns) && file->has_links) {
         return;
     }
     uint32_t count = inode_dentry_count(ns, file);
@@ -171,7 +171,7 @@ static bool count_directory(struct recount *recount, const struct inode *dir, ui
 /* False: not finished in this slice. Chunks that are being cut off still count as held. */
 static bool count_file(struct recount *recount, const struct inode *file, uint32_t *inout_left)
 {
-    struct chunkmap *map = &recount->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(recount->ns);
     for (; recount->chunk < file->count; recount->chunk++) {
         if (*inout_left == 0) {
             return false;
@@ -188,7 +188,7 @@ static bool count_file(struct recount *recount, const struct inode *file, uint32
 
 static bool compare_chunks(struct recount *recount, uint32_t left)
 {
-    const struct chunkmap *map = &recount->ns->chunkmap;
+    const struct chunkmap *map = ns_chunkmap(recount->ns);
     for (; left > 0; left--) {
         const struct chunk *chunk = chunkmap_walk(map, &recount->chunk_at);
         if (chunk == NULL) {
@@ -204,10 +204,9 @@ static bool compare_chunks(struct recount *recount, uint32_t left)
 
 bool recount_run(struct recount *recount, uint32_t max)
 {
-    const struct slab *inodes = &recount->ns->inodes;
     uint32_t left = max;
     while (!recount->inodes_done) {
-        uint32_t ref = slab_next_used(inodes, recount->inode > 0 ? recount->inode : 1);
+        uint32_t ref = inode_next_ref(recount->ns, recount->inode > 0 ? recount->inode : 1);
         if (ref == 0) {
             recount->inodes_done = true;
             recount->watch.dir = 0;

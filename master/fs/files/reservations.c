@@ -43,7 +43,7 @@ static bool insert_empty(struct ns_reservations *table, uint32_t at)
 
 void reservation_put(struct namespace *ns, const struct reservation *wanted)
 {
-    struct ns_reservations *table = &ns->reservations;
+    struct ns_reservations *table = &open_file_state(ns)->reservations;
     uint32_t at = lower_bound(table, wanted->inode, wanted->session);
     if (!is_at(table, at, wanted->inode, wanted->session) && !insert_empty(table, at)) {
         return;
@@ -57,7 +57,7 @@ void reservation_put(struct namespace *ns, const struct reservation *wanted)
 
 void ns_reservation_end(struct namespace *ns, uint64_t inode, uint64_t session, uint64_t handle)
 {
-    struct ns_reservations *table = &ns->reservations;
+    struct ns_reservations *table = &open_file_state(ns)->reservations;
     uint32_t at = lower_bound(table, inode, session);
     if (!is_at(table, at, inode, session) || (handle != 0 && table->items[at].handle != handle)) {
         return;
@@ -67,9 +67,14 @@ void ns_reservation_end(struct namespace *ns, uint64_t inode, uint64_t session, 
     memmove(&table->items[at], &table->items[at + 1], (table->count - at) * sizeof(*table->items));
 }
 
+uint64_t reservations_bytes(const struct namespace *ns)
+{
+    return open_file_state(ns)->reservations.bytes;
+}
+
 uint64_t reservation_of(const struct namespace *ns, const struct inode *file)
 {
-    const struct ns_reservations *table = &ns->reservations;
+    const struct ns_reservations *table = &open_file_state(ns)->reservations;
     uint64_t bytes = 0;
     for (uint32_t at = lower_bound(table, file->id, 0);
          at < table->count && table->items[at].inode == file->id; at++) {
@@ -85,7 +90,7 @@ uint64_t reservation_of(const struct namespace *ns, const struct inode *file)
 
 const struct inode *reservation_next(const struct namespace *ns, uint32_t *inout_at)
 {
-    const struct ns_reservations *table = &ns->reservations;
+    const struct ns_reservations *table = &open_file_state(ns)->reservations;
     while (*inout_at < table->count) {
         uint64_t id = table->items[(*inout_at)++].inode;
         bool is_last = *inout_at == table->count || table->items[*inout_at].inode != id;

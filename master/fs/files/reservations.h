@@ -30,5 +30,7 @@ void ns_reservation_end(struct namespace *ns, uint64_t inode, uint64_t session, 
 uint64_t reservation_of(const struct namespace *ns, const struct inode *file);
 /* Visits the files that have reservations: begin with *inout_at = 0. NULL: no more. */
 const struct inode *reservation_next(const struct namespace *ns, uint32_t *inout_at);
+/* No quota is charged more than this for all of them together. */
+uint64_t reservations_bytes(const struct namespace *ns);
 
 #endif

@@ -151,14 +151,14 @@ static enum gfs_err share_segment(struct saver *saver, const struct inode *file,
                                             RECORD_SEGMENT_MAX_BYTES + RECORD_INODE_MAX_BYTES);
     for (uint32_t i = first; err == GFS_OK && i < end; i++) {
         uint32_t ref = inode_chunk_ref(ns, file, i);
-        struct chunk *chunk = chunkmap_at(&ns->chunkmap, ref);
+        struct chunk *chunk = chunkmap_at(ns_chunkmap(ns), ref);
         if (chunk == NULL) {
             continue;
         }
         err = chunk->references < CHUNK_REFERENCES_MAX ? inode_chunks_reserve(ns, copy, i)
                                                        : GFS_ERR_TOO_LARGE;
         if (err == GFS_OK) {
-            chunkmap_hold(&ns->chunkmap, chunk, inode_ref(ns, copy));
+            chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, copy));
             inode_chunk_set(ns, copy, i, ref);
             record_put_chunk(ns, chunk, saver->changes);
         }
@@ -242,7 +242,7 @@ static enum gfs_err copy_dirs(struct saver *saver, const struct inode *dir)
     }
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
-        dir = slab_at(&ns->inodes, refs[i]);
+        dir = inode_at(ns, refs[i]);
         if (dir != saver->scope.top) {
             err = copy_name(saver, inode_parent(ns, dir), entries_name(ns, dir));
         }

@@ -32,10 +32,7 @@ enum gfs_err saved_create(struct namespace *ns, const struct saved_new *args,
         rare_cancel(&rare, changes);
         return err;
     }
-    uint64_t replayed = ns->replayed_inode; /* is meant for the change that follows */
-    ns->replayed_inode = 0;
-    struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), args->is_dir);
-    ns->replayed_inode = replayed;
+    struct inode *inode = ns_add_inode(ns, ns_new_saved_id(ns, changes), args->is_dir);
     inode_set_saved(ns, inode, args->ref);
     if (args->like != NULL) {
         copy_attrs(ns, inode, args->like);
@@ -47,7 +44,7 @@ enum gfs_err saved_create(struct namespace *ns, const struct saved_new *args,
         entries_insert(ns, args->parent, &args->name, inode_dentry(ns, inode));
         record_put_name(ns, inode_dentry(ns, inode), changes);
     } else {
-        ns->saved.top = inode_ref(ns, inode);
+        snapshot_state(ns)->top = inode_ref(ns, inode);
     }
     record_put_inode(ns, inode, changes);
     rare_apply(ns, inode, &rare, changes);
@@ -60,7 +57,7 @@ enum gfs_err saved_create(struct namespace *ns, const struct saved_new *args,
 enum gfs_err saved_make_path(struct namespace *ns, const uint64_t *keys, size_t count,
                              struct changes *changes, struct inode **ret_dir)
 {
-    struct inode *dir = inode_at(ns, ns->saved.top);
+    struct inode *dir = inode_at(ns, snapshot_state(ns)->top);
     enum gfs_err err = GFS_OK;
     if (dir == NULL) {
         err = saved_create(ns, &(struct saved_new){.is_dir = true}, changes, &dir);

@@ -13,12 +13,12 @@ void stripes_release(struct namespace *ns, struct chunk *chunk, int64_t now_ms,
                      struct changes *changes)
 {
     struct stripe_set set;
-    if (!chunkmap_detach(&ns->chunkmap, chunk, &set)) {
+    if (!chunkmap_detach(ns_chunkmap(ns), chunk, &set)) {
         return;
     }
     for (uint32_t i = 0; i < code_parts(set.code); i++) {
-        struct chunk *part = stripe_set_part(&ns->chunkmap, &set, i);
-        bool was_last = chunkmap_let_go(&ns->chunkmap, part, part->owner, now_ms);
+        struct chunk *part = stripe_set_part(ns_chunkmap(ns), &set, i);
+        bool was_last = chunkmap_let_go(ns_chunkmap(ns), part, part->owner, now_ms);
         assert(was_last);
         record_delete_chunk(part, changes);
     }
@@ -26,39 +26,36 @@ void stripes_release(struct namespace *ns, struct chunk *chunk, int64_t now_ms,
 
 void stripes_share(struct namespace *ns, struct chunk *copy, const struct chunk *original)
 {
-    struct layout layout = chunk_layout(&ns->chunkmap, original);
-    chunkmap_set_codings(&ns->chunkmap, copy, chunk_codings(&ns->chunkmap, original));
+    struct layout layout = chunk_layout(ns_chunkmap(ns), original);
+    chunkmap_set_codings(ns_chunkmap(ns), copy, chunk_codings(ns_chunkmap(ns), original));
     if (layout.first_part != 0) {
         layout.striping.has_overlay = true;
-        chunkmap_attach(&ns->chunkmap, copy, &layout);
+        chunkmap_attach(ns_chunkmap(ns), copy, &layout);
     }
 }
 
 void stripes_cut(struct namespace *ns, struct chunk *chunk, uint32_t length_bytes)
 {
-    struct striping striping = chunk_layout(&ns->chunkmap, chunk).striping;
+    struct striping striping = chunk_layout(ns_chunkmap(ns), chunk).striping;
     if (striping.coded_bytes > length_bytes) {
         striping.coded_bytes = length_bytes;
-        chunkmap_set_overlay(&ns->chunkmap, chunk, &striping);
+        chunkmap_set_overlay(ns_chunkmap(ns), chunk, &striping);
     }
 }
 
 enum gfs_err ns_take_part_handles(struct namespace *ns, struct code code, struct changes *changes,
                                   uint64_t *ret_first)
 {
-    if (ns->handle_ids.limit == 0) {
-        return GFS_ERR_STARTING;
+    enum gfs_err err = ns_check_handles(ns);
+    if (err == GFS_OK) {
+        err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
     }
-    if (ns->handle_ids.limit > NS_HANDLE_MAX) {
-        return GFS_ERR_BUSY;
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
     if (err != GFS_OK) {
         return err;
     }
-    *ret_first = ns->handle_ids.next;
+    *ret_first = ns_handle_next(ns);
     for (uint32_t i = 0; i < code_parts(code); i++) {
-        (void)ns_take_id(ns, &ns->handle_ids, changes);
+        (void)ns_new_handle(ns, changes);
     }
     return GFS_OK;
 }
@@ -66,7 +63,7 @@ enum gfs_err ns_take_part_handles(struct namespace *ns, struct code code, struct
 void stripes_attach(struct namespace *ns, struct chunk *chunk, const struct ns_parts *parts,
                     struct changes *changes)
 {
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     const struct layout layout = {.first_part = parts->first,
                                   .hole_blocks = parts->hole_blocks,
                                   .striping = {.code = parts->code,
@@ -85,10 +82,10 @@ void stripes_attach(struct namespace *ns, struct chunk *chunk, const struct ns_p
 enum gfs_err ns_chunk_encode(struct namespace *ns, struct chunk *chunk,
                              const struct ns_parts *parts, struct changes *changes)
 {
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     uint32_t count = code_parts(parts->code);
     assert(!chunk_released(chunk) && parts->length_bytes >= chunk->length_bytes);
-    assert(parts->first + count <= ns->handle_ids.next && !chunkmap_find(map, parts->first));
+    assert(parts->first + count <= ns_handle_next(ns) && !chunkmap_find(map, parts->first));
     if (ns_limit_check(ns, LIMIT_CHUNKS, count) != GFS_OK) {
         return GFS_ERR_BUSY;
     }
@@ -99,7 +96,7 @@ enum gfs_err ns_chunk_encode(struct namespace *ns, struct chunk *chunk,
     if (chunk_has_replicas(map, chunk)) {
         chunkmap_set_codings(map, chunk, (uint16_t)(chunk_codings(map, chunk) + 1));
         chunk_set_keepers(map, chunk, NULL, 0);
-        chunk_doubt(&ns->chunkmap, chunk, false);
+        chunk_doubt(ns_chunkmap(ns), chunk, false);
     }
     stripes_release(ns, chunk, CHUNK_AT_ONCE_MS, changes);
     stripes_attach(ns, chunk, parts, changes);
@@ -109,12 +106,12 @@ enum gfs_err ns_chunk_encode(struct namespace *ns, struct chunk *chunk,
 enum gfs_err ns_chunk_fill(struct namespace *ns, struct chunk *chunk, segment_set segments,
                            struct changes *changes)
 {
-    struct striping striping = chunk_layout(&ns->chunkmap, chunk).striping;
+    struct striping striping = chunk_layout(ns_chunkmap(ns), chunk).striping;
     assert(striping.has_overlay);
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES);
     if (err == GFS_OK) {
         striping.filled |= segments;
-        chunkmap_set_overlay(&ns->chunkmap, chunk, &striping);
+        chunkmap_set_overlay(ns_chunkmap(ns), chunk, &striping);
         record_put_chunk(ns, chunk, changes);
     }
     return err;
@@ -133,14 +130,14 @@ enum gfs_err ns_chunk_decode(struct namespace *ns, struct chunk *chunk, struct c
 enum gfs_err ns_chunk_require_encryption(struct namespace *ns, struct chunk *chunk,
                                          struct changes *changes)
 {
-    const struct stripe_set *set = chunk_stripe_set(&ns->chunkmap, chunk);
+    const struct stripe_set *set = chunk_stripe_set(ns_chunkmap(ns), chunk);
     uint32_t count = set != NULL ? code_parts(set->code) : 0;
     enum gfs_err err = changes_reserve(changes, (count + 1) * (size_t)RECORD_CHUNK_MAX_BYTES);
     if (err != GFS_OK) {
         return err;
     }
     for (uint32_t i = 0; i < count; i++) {
-        struct chunk *part = stripe_set_part(&ns->chunkmap, set, i);
+        struct chunk *part = stripe_set_part(ns_chunkmap(ns), set, i);
         part->encrypted = 1;
         record_put_chunk(ns, part, changes);
     }

@@ -13,14 +13,14 @@ enum gfs_err ns_chunk_create_coded(struct namespace *ns, struct inode *file, uin
     uint32_t count = code_parts(parts->code);
     uint64_t end = ((uint64_t)chunk_index << file->chunk_shift) + parts->length_bytes;
     assert(chunk_index < NS_FILE_CHUNKS_MAX && inode_chunk_ref(ns, file, chunk_index) == 0);
-    if (ns->handle_ids.limit == 0) {
-        return GFS_ERR_STARTING;
+    enum gfs_err err = ns_check_handles(ns);
+    if (err != GFS_OK) {
+        return err;
     }
-    if (ns_cutting_forbids(file, end) || ns->handle_ids.limit > NS_HANDLE_MAX ||
-        ns_limit_check(ns, LIMIT_CHUNKS, count + 1) != GFS_OK) {
+    if (ns_cutting_forbids(file, end) || ns_limit_check(ns, LIMIT_CHUNKS, count + 1) != GFS_OK) {
         return GFS_ERR_BUSY;
     }
-    enum gfs_err err = ns_save(ns, file, changes);
+    err = ns_save(ns, file, changes);
     if (err == GFS_OK) {
         err = quota_check_length(ns, file, end);
     }
@@ -30,14 +30,13 @@ enum gfs_err ns_chunk_create_coded(struct namespace *ns, struct inode *file, uin
     if (changes_reserve(changes, RECORD_SUPER_MAX_BYTES + RECORD_INODE_MAX_BYTES +
                                      RECORD_SEGMENT_MAX_BYTES +
                                      (count + 2) * (size_t)RECORD_CHUNK_MAX_BYTES) != GFS_OK ||
-        chunkmap_reserve_parts(&ns->chunkmap) != GFS_OK ||
+        chunkmap_reserve_parts(ns_chunkmap(ns)) != GFS_OK ||
         inode_chunks_reserve(ns, file, chunk_index) != GFS_OK) {
         return GFS_ERR_NO_MEMORY;
     }
-    struct chunk *chunk =
-        ns_add_chunk(ns, file, chunk_index, ns_take_id(ns, &ns->handle_ids, changes));
+    struct chunk *chunk = ns_add_chunk(ns, file, chunk_index, ns_new_handle(ns, changes));
     inode_chunk_set_length(ns, chunk, parts->length_bytes);
-    chunkmap_set_codings(&ns->chunkmap, chunk, 1); /* 0 means that it was never coded */
+    chunkmap_set_codings(ns_chunkmap(ns), chunk, 1); /* 0 means that it was never coded */
     stripes_attach(ns, chunk, parts, changes);
     if (chunk_index > 0) {
         ns_put_place(ns, file, chunk_index, changes);

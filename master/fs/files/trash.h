@@ -127,7 +127,7 @@ bool ns_trash_is_over_limit(const struct namespace *ns);
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms,
                        struct changes *changes);
 /* Checks the next `look` records, round-robin, and drops the expired ones. Their age is
- * measured by the uptime (uptime.h); now_ms is the wall time. */
+ * measured by the uptime (super.h); now_ms is the wall time. */
 void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64_t now_ms,
                      struct changes *changes);
 #endif

@@ -86,13 +86,14 @@ static uint64_t number_of(const struct follow_key *key)
 /* ---- leaving places ------------------------------------------------------------------------ */
 static enum gfs_err past_leaves(struct follow *follow, const struct follow_key *key)
 {
-    struct past *past = is_numbered(key) ? past_find(&follow->ns->past, number_of(key)) : NULL;
+    struct past *past =
+        is_numbered(key) ? past_find(&trash_state(follow->ns)->past, number_of(key)) : NULL;
     if (past == NULL) {
         return GFS_OK;
     }
     if (!key->put) {
         ns_unhold_past(follow->ns, past);
-        past_drop(&follow->ns->past, past);
+        past_drop(&trash_state(follow->ns)->past, past);
         return GFS_OK;
     }
     const Gfs__PastRecord *stored =
@@ -103,7 +104,7 @@ static enum gfs_err past_leaves(struct follow *follow, const struct follow_key *
     past->uptime_ms = stored->uptime_ms;
     if (past->holds && !stored->holds) {
         ns_unhold_past(follow->ns, past);
-        past_let_go(&follow->ns->past, past);
+        past_let_go(&trash_state(follow->ns)->past, past);
     }
     return GFS_OK;
 }
@@ -143,14 +144,10 @@ static enum gfs_err name_leaves(struct follow *follow, const struct follow_key *
 static void list_leaves(struct namespace *ns, struct inode *inode, bool anonymous, bool trash)
 {
     if (inode->anonymous && !anonymous) {
-        ns_list_remove(ns, &ns->anonymous, inode);
-        inode->anonymous = 0;
-        inode_dentry(ns, inode)->seen_ms = 0;
+        ns_end_anonymous(ns, inode);
     }
     if (inode->trash && !trash) {
-        ns_list_remove(ns, &ns->trash, inode);
-        inode->trash = 0;
-        link_sweep_request(ns, inode);
+        ns_cancel_freeing(ns, inode);
     }
 }
 
@@ -160,7 +157,7 @@ static enum gfs_err put_place(struct follow *follow, const struct follow_key *ke
                               struct inode *file, uint32_t chunk_index, uint64_t handle)
 {
     struct namespace *ns = follow->ns;
-    struct chunkmap *map = &ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(ns);
     struct chunk *was = chunkmap_at(map, inode_chunk_held(ns, file, chunk_index));
     struct chunk *chunk = handle != 0 ? chunkmap_find(map, handle) : NULL;
     uint32_t size_shift = file->chunk_shift - CHUNK_SIZE_SHIFT_MIN;
@@ -201,7 +198,7 @@ static enum gfs_err put_chunk(struct follow *follow, const struct follow_key *ke
     if (stored == NULL) {
         return GFS_ERR_CORRUPT;
     }
-    struct chunkmap *map = &follow->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(follow->ns);
     struct chunk *chunk = chunkmap_find(map, number_of(key));
     if (chunk == NULL) {
         enum gfs_err err = image_add_chunk(&follow->image, number_of(key), stored, &chunk);
@@ -304,7 +301,7 @@ static enum gfs_err put_segment(struct follow *follow, const struct follow_key *
 
 static enum gfs_err put_past(struct follow *follow, const struct follow_key *key)
 {
-    struct past_table *table = &follow->ns->past;
+    struct past_table *table = &trash_state(follow->ns)->past;
     uint64_t seq = is_numbered(key) ? number_of(key) : 0;
     if (seq != 0 && past_find(table, seq) != NULL) {
         return GFS_OK; /* past_leaves has seen to it */
@@ -406,7 +403,7 @@ static enum gfs_err drop_inode(struct follow *follow, const struct follow_key *k
 /* Before any chunk is dropped, since a part may have a lower handle than its chunk. */
 static enum gfs_err detach_parts(struct follow *follow, const struct follow_key *key)
 {
-    struct chunkmap *map = &follow->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(follow->ns);
     struct chunk *chunk = is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
     if (chunk != NULL) {
         image_detach_parts(&follow->image, chunk);
@@ -416,7 +413,7 @@ static enum gfs_err detach_parts(struct follow *follow, const struct follow_key 
 
 static enum gfs_err drop_chunk(struct follow *follow, const struct follow_key *key)
 {
-    struct chunkmap *map = &follow->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(follow->ns);
     struct chunk *chunk = is_numbered(key) ? chunkmap_find(map, number_of(key)) : NULL;
     if (chunk == NULL) {
         return GFS_OK;
@@ -434,7 +431,7 @@ static enum gfs_err drop_chunk(struct follow *follow, const struct follow_key *k
 static enum gfs_err finish_chunk(struct follow *follow, const struct follow_key *key)
 {
     const Gfs__ChunkRecord *stored = image_read_chunk(&follow->image, &key->record);
-    struct chunk *chunk = chunkmap_find(&follow->ns->chunkmap, number_of(key));
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(follow->ns), number_of(key));
     uint32_t files = chunk->references;
     if (stored == NULL || stored->refcount != files) {
         return image_damage(&follow->image, &key->record, "held by %u files, not by %u", files,
@@ -459,7 +456,7 @@ static enum gfs_err finish_inode(struct follow *follow, const struct follow_key 
     bool is_orphan = stored != NULL && stored->orphan;
     int places = (dentry->parent != 0) + inode->anonymous + inode->trash +
                  (dentry->kept || is_orphan) +
-                 (inode->id == NS_ROOT_INODE || dentry->inode == ns->saved.top);
+                 (inode->id == NS_ROOT_INODE || dentry->inode == snapshot_state(ns)->top);
     if (places != 1 || (is_orphan && inode->has_links)) {
         return image_damage(&follow->image, &key->record, "an inode without a place");
     }
@@ -514,23 +511,4 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
     }
     free(follow.keys);
     return image_finish(&follow.image, err);
-}
-
-#define ACCOUNT_WORD(ns, uid) \
-    (ns)->account_uids[(uid) / 64 % (sizeof((ns)->account_uids) / sizeof(uint64_t))]
-
-void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes)
-{
-    const size_t name_at = RECORD_ACCOUNT_HEAD_BYTES + 1;
-    if (key_bytes > name_at && key[name_at - 1] == ACCOUNT_USER) {
-        uint32_t uid = le32_get(key + 1), hash = crc32c(0, key + name_at, key_bytes - name_at);
-        ACCOUNT_WORD(ns, uid) |= UINT64_C(1) << uid % 64;
-        ACCOUNT_WORD(ns, hash) |= UINT64_C(1) << hash % 64;
-    }
-}
-
-bool ns_may_have_account(const struct namespace *ns, uint32_t uid, const char *name)
-{
-    uint32_t hash = crc32c(0, name, strlen(name));
-    return ((ACCOUNT_WORD(ns, uid) >> uid % 64 | ACCOUNT_WORD(ns, hash) >> hash % 64) & 1) != 0;
 }

@@ -35,8 +35,4 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
                             const struct changes *changes, int64_t now_ms,
                             char *ret_detail) GFS_MUST_CHECK;
 
-/* For followers, which load no accounts and leave such users to the leader. */
-void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes);
-bool ns_may_have_account(const struct namespace *ns, uint32_t uid, const char *name);
-
 #endif

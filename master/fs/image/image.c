@@ -18,7 +18,7 @@ static enum gfs_err image_chunk(struct image *image, const struct image_record *
         return GFS_ERR_CORRUPT;
     }
     uint64_t handle = be64_get(record->key + 1);
-    chunkmap_prefetch(&image->ns->chunkmap, handle + IMAGE_AHEAD);
+    chunkmap_prefetch(ns_chunkmap(image->ns), handle + IMAGE_AHEAD);
     enum gfs_err err = image_add_chunk(image, handle, stored, &chunk);
     if (err == GFS_OK) {
         err = image_fill_chunk(image, chunk, stored);
@@ -33,7 +33,7 @@ static enum gfs_err image_chunk(struct image *image, const struct image_record *
 static enum gfs_err image_hold(struct image *image, const struct image_record *record,
                                struct inode *file, uint32_t chunk_index, uint64_t handle)
 {
-    struct chunkmap *map = &image->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(image->ns);
     struct chunk *chunk = chunkmap_find(map, handle);
     if (chunk == NULL || chunk_is_part(chunk)) {
         return image_damage(image, record, "chunk %016llx has no record",
@@ -64,7 +64,7 @@ static enum gfs_err image_inode(struct image *image, const struct image_record *
     }
     uint64_t id = be64_get(record->key + 1);
     inode_prefetch(ns, id + IMAGE_AHEAD);
-    chunkmap_prefetch(&ns->chunkmap, stored->first_handle + IMAGE_AHEAD);
+    chunkmap_prefetch(ns_chunkmap(ns), stored->first_handle + IMAGE_AHEAD);
     enum gfs_err err = ns_reserve_slots(ns, 1);
     if (err != GFS_OK) {
         return err;
@@ -76,9 +76,6 @@ static enum gfs_err image_inode(struct image *image, const struct image_record *
     }
     if (stored->orphan) {
         orphan_mark(ns, inode, stored->quota_dir);
-    }
-    if (id == NS_ROOT_INODE) {
-        ns->root = inode_ref(ns, inode);
     }
     image->stat.inodes++;
     return stored->first_handle != 0 ? image_hold(image, record, inode, 0, stored->first_handle)
@@ -102,27 +99,27 @@ static enum gfs_err image_segment(struct image *image, const struct image_record
     return err;
 }
 
+static uint32_t guess_count(struct kv *kv, uint8_t kind)
+{
+    const uint8_t to = kind + 1;
+    uint64_t count = kv_approximate_bytes(kv, &kind, 1, &to, 1) / IMAGE_KEY_BYTES;
+    return (uint32_t)min_u64(count, IMAGE_PRESIZE_MAX);
+}
+
 /* Splitting buckets of what was loaded before costs more cache misses than all else: the indexes
  * begin at about the size they will have. A wrong guess costs only time or a little memory. */
 static enum gfs_err image_presize(struct image *image, struct kv *kv)
 {
-    static const uint8_t kinds[] = {RECORD_KIND_CHUNK, RECORD_KIND_INODE};
-    struct index *const tables[] = {&image->ns->chunkmap.by_handle, &image->ns->by_id};
-    enum gfs_err err = GFS_OK;
-    for (size_t i = 0; err == GFS_OK && i < 2; i++) {
-        uint8_t to = kinds[i] + 1;
-        uint64_t count = kv_approximate_bytes(kv, &kinds[i], 1, &to, 1) / IMAGE_KEY_BYTES;
-        err = index_presize(tables[i],
-                            count < IMAGE_PRESIZE_MAX ? (uint32_t)count : IMAGE_PRESIZE_MAX);
-    }
-    return err;
+    enum gfs_err err =
+        index_presize(&ns_chunkmap(image->ns)->by_handle, guess_count(kv, RECORD_KIND_CHUNK));
+    return err == GFS_OK ? entries_begin_load(image->ns, guess_count(kv, RECORD_KIND_INODE)) : err;
 }
 
 /* ---- the whole ----------------------------------------------------------------------------- */
 static enum gfs_err image_record_load(struct image *image, const struct image_record *record)
 {
     uint8_t kind = record->key_bytes > 0 ? record->key[0] : 0;
-    if (image->ns->inode_ids.next == 0 && kind != RECORD_KIND_SUPER) {
+    if (ns_inode_next(image->ns) == 0 && kind != RECORD_KIND_SUPER) {
         return image_damage(image, record, "there is no super record before it");
     }
     image->stat.keys++;
@@ -189,25 +186,25 @@ static enum gfs_err image_some_load(struct image *image, const struct kv_scan_re
 static enum gfs_err image_check(struct image *image)
 {
     struct namespace *ns = image->ns;
-    if (ns->root == 0 || !inode_at(ns, ns->root)->is_dir || inode_at(ns, ns->root)->trash) {
+    if (ns_root(ns) == NULL || !ns_root(ns)->is_dir || ns_root(ns)->trash) {
         return image_damage(image, NULL, "there is no root directory");
     }
-    if (ns->chunkmap.part_count > 0 && ns->format < RECORD_FORMAT_CODING) {
-        return image_damage(image, NULL, "there are coded chunks in format %u", ns->format);
+    if (ns_chunkmap(ns)->part_count > 0 && ns_format_number(ns) < RECORD_FORMAT_CODING) {
+        return image_damage(image, NULL, "there are coded chunks in format %u",
+                            ns_format_number(ns));
     }
-    for (uint32_t ref = slab_next_used(&ns->inodes, 1); ref != 0;
-         ref = slab_next_used(&ns->inodes, ref + 1)) {
+    for (uint32_t ref = inode_next_ref(ns, 1); ref != 0; ref = inode_next_ref(ns, ref + 1)) {
         const struct inode *inode = inode_at(ns, ref);
         const struct dentry *dentry = inode_dentry(ns, inode);
         if (dentry->parent == 0 && !inode->anonymous && !inode->trash && !dentry->kept &&
-            !inode->orphan && ref != ns->root && ref != ns->saved.top) {
+            !inode->orphan && inode != ns_root(ns) && ref != snapshot_state(ns)->top) {
             return image_damage(image, NULL, "inode %llu has no entry",
                                 (unsigned long long)inode->id);
         }
     }
     uint32_t at = 0;
     struct chunk *chunk;
-    while ((chunk = chunkmap_walk(&ns->chunkmap, &at)) != NULL) {
+    while ((chunk = chunkmap_walk(ns_chunkmap(ns), &at)) != NULL) {
         uint32_t files = chunk->references;
         uint32_t stored = chunk->overflow;
         chunk->overflow = 0;
@@ -230,7 +227,7 @@ enum gfs_err image_load(struct kv *kv, struct namespace *ns, struct opwindow *wi
         return err;
     }
     err = image_presize(&image, kv);
-    ns->loads = true;
+    image.is_load = true;
     struct kv_scan_record read[INDEX_PREFETCH_MAX];
     size_t count;
     while (err == GFS_OK && (count = kv_scan_some(scan, read, INDEX_PREFETCH_MAX)) > 0) {

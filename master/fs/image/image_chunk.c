@@ -11,12 +11,12 @@ const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image
         return NULL;
     }
     uint64_t handle = be64_get(record->key + 1);
-    if (handle == 0 || handle >= image->ns->handle_ids.next || stored->version == 0 ||
+    if (handle == 0 || handle >= ns_handle_next(image->ns) || stored->version == 0 ||
         stored->length > GFS_CHUNK_SIZE_MAX_BYTES || stored->goal == 0 ||
         stored->goal > GFS_GOAL_MAX || stored->refcount == 0 || stored->cuts > UINT16_MAX ||
         stored->refcount > CHUNK_REFERENCES_MAX || stored->family == handle ||
-        stored->n_keepers > GFS_GOAL_MAX || stored->family >= image->ns->handle_ids.next ||
-        !record_layout_is_sane(stored, image->ns->handle_ids.next)) {
+        stored->n_keepers > GFS_GOAL_MAX || stored->family >= ns_handle_next(image->ns) ||
+        !record_layout_is_sane(stored, ns_handle_next(image->ns))) {
         image_damage(image, record, "chunk with impossible values");
         return NULL;
     }
@@ -26,7 +26,7 @@ const Gfs__ChunkRecord *image_read_chunk(struct image *image, const struct image
 enum gfs_err image_add_chunk(struct image *image, uint64_t handle, const Gfs__ChunkRecord *stored,
                              struct chunk **ret_chunk)
 {
-    struct chunkmap *map = &image->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(image->ns);
     struct chunk *chunk = map->part_count > 0 ? chunkmap_find(map, handle) : NULL;
     if (chunk == NULL) {
         if (chunkmap_reserve(map) != GFS_OK ||
@@ -45,7 +45,7 @@ enum gfs_err image_add_chunk(struct image *image, uint64_t handle, const Gfs__Ch
 
 void image_detach_parts(struct image *image, struct chunk *chunk)
 {
-    struct chunkmap *map = &image->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(image->ns);
     struct stripe_set set;
     if (!chunkmap_detach(map, chunk, &set)) {
         return;
@@ -59,7 +59,7 @@ void image_detach_parts(struct image *image, struct chunk *chunk)
 static enum gfs_err fill_layout(struct image *image, struct chunk *chunk,
                                 const Gfs__ChunkRecord *stored)
 {
-    struct chunkmap *map = &image->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(image->ns);
     const struct layout layout = record_layout(stored);
     if (chunkmap_reserve_parts(map) != GFS_OK) {
         return GFS_ERR_NO_MEMORY;
@@ -80,7 +80,7 @@ static enum gfs_err fill_layout(struct image *image, struct chunk *chunk,
 enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
                               const Gfs__ChunkRecord *stored)
 {
-    struct chunkmap *map = &image->ns->chunkmap;
+    struct chunkmap *map = ns_chunkmap(image->ns);
     if (chunk_is_part(chunk) != (stored->is_part != 0)) {
         return image_damage(image, NULL, "%016llx is both a chunk and a part",
                             (unsigned long long)chunk->handle);

@@ -60,35 +60,8 @@ void *image_unpack(struct image *image, const ProtobufCMessageDescriptor *type,
     return protobuf_c_message_unpack(type, &image->allocator, record->value_bytes, record->value);
 }
 
-static void take_readers(struct ns_readers *readers, const uint64_t *ids, size_t count)
-{
-    readers->count = count < NS_READERS_MAX ? count : NS_READERS_MAX;
-    for (size_t i = 0; i < readers->count; i++) {
-        readers->ids[i] = ids[i];
-    }
-}
-
-static struct ns_rollback rollback_of(const Gfs__RollbackRecord *record)
-{
-    if (record == NULL || record->name.len > GFS_NAME_MAX_BYTES) {
-        return (struct ns_rollback){0};
-    }
-    struct ns_rollback rollback = {.id = record->id,
-                                   .dir = record->dir,
-                                   .snapshot = record->snapshot,
-                                   .undo = record->undo,
-                                   .is_standby = record->is_standby,
-                                   .is_forced = record->is_forced,
-                                   .name_bytes = (uint8_t)record->name.len};
-    if (record->name.len > 0) {
-        memcpy(rollback.name, record->name.data, record->name.len);
-    }
-    return rollback;
-}
-
 enum gfs_err image_super(struct image *image, const struct image_record *record)
 {
-    struct namespace *ns = image->ns;
     const Gfs__SuperRecord *super = image_unpack(image, &gfs__super_record__descriptor, record);
     if (super == NULL || record->key_bytes != 1 || super->cluster_id.len != GFS_UUID_BYTES) {
         return image_damage(image, record, "bad super record");
@@ -102,16 +75,7 @@ enum gfs_err image_super(struct image *image, const struct image_record *record)
         super->next_handle == 0) {
         return image_damage(image, record, "bad id ranges");
     }
-    memcpy(ns->cluster_id, super->cluster_id.data, GFS_UUID_BYTES);
-    ns->format = super->format;
-    ns->allowed_format = super->allowed_format;
-    take_readers(&ns->readers[2], super->readers, super->n_readers);
-    take_readers(&ns->readers[3], super->coding_readers, super->n_coding_readers);
-    take_readers(&ns->readers[4], super->readers_4, super->n_readers_4);
-    take_readers(&ns->readers[5], super->readers_5, super->n_readers_5);
-    ns->saved.rollback = rollback_of(super->rollback);
-    ns->inode_ids.next = super->next_inode;
-    ns->handle_ids.next = super->next_handle;
+    record_load_super(image->ns, super);
     return GFS_OK;
 }
 
@@ -121,22 +85,13 @@ enum gfs_err image_origin(struct image *image, const struct image_record *record
     if (stored == NULL || record->key_bytes != 1 || stored->kind > NS_ORIGIN_CHUNKSERVERS) {
         return image_damage(image, record, "bad origin record");
     }
-    image->ns->origin = (struct ns_origin){
-        .kind = (enum ns_origin_kind)stored->kind,
-        .as_of_ms = stored->as_of_ms,
-        .epoch = stored->epoch,
-        .keeps_unknown = stored->keeps_unknown,
-        .recovery = stored->recovery,
-        .is_unfinished = stored->is_unfinished,
-        .lost_from_ms = stored->lost_from_ms,
-        .lost_until_ms = stored->lost_until_ms,
-    };
+    record_load_origin(image->ns, stored);
     return GFS_OK;
 }
 
 static bool image_inode_sane(const struct image *image, uint64_t id, const Gfs__InodeRecord *stored)
 {
-    if (id == 0 || id >= image->ns->inode_ids.next ||
+    if (id == 0 || id >= ns_inode_next(image->ns) ||
         (stored->goal == 0 && (stored->type != INODE_DIR || id == NS_ROOT_INODE)) ||
         stored->goal > GFS_GOAL_MAX || !attrs_record_is_sane(stored) ||
         stored->anonymous + stored->trash + stored->orphan > 1 || stored->saved_ref > NS_ID_MAX ||
@@ -197,7 +152,8 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
     attrs_from_record(inode, stored);
     if (stored->saved) {
         inode_set_saved(ns, inode, stored->saved_ref);
-        ns->saved.top = stored->saved_top ? inode_ref(ns, inode) : ns->saved.top;
+        snapshot_state(ns)->top =
+            stored->saved_top ? inode_ref(ns, inode) : snapshot_state(ns)->top;
     } else if (!inode->has_links) {
         ns_set_since(ns, inode, (int64_t)stored->since_ms);
     }
@@ -211,13 +167,9 @@ enum gfs_err image_fill_inode(struct image *image, struct inode *inode,
         ns_cutting_add(ns, inode);
     }
     if (stored->anonymous && !inode->anonymous) {
-        inode->anonymous = 1;
-        inode_dentry(ns, inode)->seen_ms = image->now_ms;
-        ns_list_append(ns, &ns->anonymous, inode);
+        ns_begin_anonymous(ns, inode, image->now_ms);
     } else if (stored->trash && !inode->trash) {
-        link_sweep_request(ns, inode);
-        inode->trash = 1;
-        ns_list_append(ns, &ns->trash, inode);
+        ns_begin_freeing(ns, inode);
     }
     return GFS_OK;
 }
@@ -248,7 +200,7 @@ const Gfs__ChunkSegmentRecord *image_read_segment(struct image *image,
 /* A load meets the names of a directory in order, unless they are encrypted. */
 static void image_enter(struct image *image, const struct path_name *name, struct dentry *dentry)
 {
-    bool is_last = image->ns->loads && image->dir->count == 0;
+    bool is_last = image->is_load && image->dir->count == 0;
     if (image->last != NULL) {
         struct path_name last = dentry_name(image->ns, image->last);
         is_last = path_name_compare(name, &last) > 0;
@@ -408,8 +360,8 @@ static bool image_past_sane(const struct image *image, uint64_t seq, const Gfs__
     struct path path;
     struct path_name name = {stored->text.data, (uint32_t)stored->text.len};
     if (seq == 0 || seq == UINT64_MAX || stored->inode == 0 ||
-        stored->inode >= image->ns->inode_ids.next || stored->parent == 0 ||
-        stored->parent >= image->ns->inode_ids.next || stored->from_ms > stored->to_ms ||
+        stored->inode >= ns_inode_next(image->ns) || stored->parent == 0 ||
+        stored->parent >= ns_inode_next(image->ns) || stored->from_ms > stored->to_ms ||
         stored->to_ms > NS_TIME_MAX_MS || stored->uptime_ms > NS_TIME_MAX_MS ||
         stored->by.len > PAST_BY_MAX_BYTES) {
         return false;
@@ -429,7 +381,7 @@ static enum gfs_err image_history(struct image *image, const struct image_record
         stored->uptime_ms > NS_TIME_MAX_MS) {
         return image_damage(image, record, "bad beginning of what is remembered");
     }
-    image->ns->history_ms = (int64_t)stored->since_ms;
+    trash_state(image->ns)->history_ms = (int64_t)stored->since_ms;
     ns_uptime_set(image->ns, (int64_t)stored->uptime_ms);
     return GFS_OK;
 }
@@ -460,7 +412,7 @@ enum gfs_err image_past(struct image *image, const struct image_record *record)
     }
     uint8_t *text = NULL;
     if (err == GFS_OK) {
-        err = past_reserve(&ns->past, 1);
+        err = past_reserve(&trash_state(ns)->past, 1);
     }
     if (err == GFS_OK) {
         text = malloc(stored->text.len + stored->by.len);

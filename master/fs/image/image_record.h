@@ -21,6 +21,7 @@ struct image {
     struct opwindow *window;
     int64_t now_ms;
     char *detail;
+    bool is_load; /* of the whole database */
     struct image_stat stat;
     struct rare_join rare;
     struct inode *dir;   /* of the last entry: entries of a directory come together */

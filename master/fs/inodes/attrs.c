@@ -6,7 +6,6 @@
 #include "rare.h"
 #include "retention_default.h"
 #include "saved_table.h"
-#include "uptime.h"
 
 #define MODE_GROUP_EXECUTE 0010U
 /* Only a file's owner may set its mtime at will. */
@@ -141,4 +140,19 @@ void ns_stamp_write(struct namespace *ns, struct inode *inode, int64_t written_n
     inode->mtime_ms = written.ms;
     inode->mtime_extra_ns = written.extra_ns;
     NS_OBSERVE(ns, NS_DATA_CHANGED, inode_dentry(ns, inode), NULL);
+}
+
+int64_t ns_last_stamp_ms(const struct namespace *ns)
+{
+    return ns->stamp_ms;
+}
+
+void ns_note_bucket_change(struct namespace *ns)
+{
+    ns->bucket_changes++;
+}
+
+uint64_t ns_bucket_changes(const struct namespace *ns)
+{
+    return ns->bucket_changes;
 }

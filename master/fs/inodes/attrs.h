@@ -72,5 +72,9 @@ void ns_stamp(struct namespace *ns, struct inode *inode, unsigned times, int64_t
 /* NS_STAMP_DATA for every change of a file's bytes. The mtime becomes the writer's time of its last
  * write, unless that is 0, is implausible, or is older than another change of the data. */
 void ns_stamp_write(struct namespace *ns, struct inode *inode, int64_t written_ns, int64_t now_ms);
+/* Counts the times that ns_setattr has set the permissions or settings of any bucket. */
+uint64_t ns_bucket_changes(const struct namespace *ns);
+void ns_note_bucket_change(struct namespace *ns);
+int64_t ns_last_stamp_ms(const struct namespace *ns); /* of the latest ns_stamp */
 
 #endif

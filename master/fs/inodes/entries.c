@@ -176,6 +176,17 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
     *link = ref;
 }
 
+enum gfs_err entries_reserve_index(struct namespace *ns, uint32_t count)
+{
+    return index_reserve(&ns->by_name, count);
+}
+
+enum gfs_err entries_begin_load(struct namespace *ns, uint32_t inodes)
+{
+    ns->loads = true;
+    return index_presize(&ns->by_id, inodes);
+}
+
 /* The hash of the item that comes ENTRIES_AHEAD later is made early, so that its bucket is in the
  * cache when it is its turn. */
 enum gfs_err entries_index(struct namespace *ns)

@@ -27,8 +27,11 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
 /* The same for a name that sorts after all others in the directory; skips the comparisons. */
 void entries_append(struct namespace *ns, struct inode *dir, const struct path_name *name,
                     struct dentry *dentry);
-/* Builds the name index after all inserts made during ns->loads: in memory order that is much
- * faster. */
+/* For names of several lengths, after entries_reserve for each. */
+enum gfs_err entries_reserve_index(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
+/* A load of about so many inodes builds the name index at its end, with entries_index: in memory
+ * order that is much faster. */
+enum gfs_err entries_begin_load(struct namespace *ns, uint32_t inodes) GFS_MUST_CHECK;
 enum gfs_err entries_index(struct namespace *ns) GFS_MUST_CHECK;
 /* Disconnects the entry. */
 void entries_remove(struct namespace *ns, struct dentry *dentry);

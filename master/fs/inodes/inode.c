@@ -211,6 +211,7 @@ struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)
     inode->dentry = slab_alloc(&ns->dentries);
     inode_dentry(ns, inode)->inode = ref;
     index_insert(&ns->by_id, hash_id(ns, id), ref);
+    ns->root = id == NS_ROOT_INODE ? ref : ns->root;
     if (is_dir) {
         inode->length_bytes = slab_alloc(&ns->uses);
         ns->directories++;
@@ -259,9 +260,9 @@ struct dir_use dentry_use(const struct namespace *ns, const struct dentry *dentr
 
 static void trash_use_add(struct namespace *ns, const struct dir_use *more)
 {
-    ns->past.totals.bytes += more->bytes;
-    ns->past.totals.files += more->inodes - more->directories;
-    ns->past.totals.directories += more->directories;
+    ns->trash.past.totals.bytes += more->bytes;
+    ns->trash.past.totals.files += more->inodes - more->directories;
+    ns->trash.past.totals.directories += more->directories;
 }
 
 static struct dir_use negated(const struct dir_use *use)
@@ -312,6 +313,11 @@ void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *
             ns->recounted->changed = true;
         }
     }
+}
+
+void dir_use_watch(struct namespace *ns, struct ns_recounted *watch)
+{
+    ns->recounted = watch;
 }
 
 void dir_use_take(struct namespace *ns, struct inode *dir, const struct dir_use *less)
@@ -499,7 +505,7 @@ bool ns_next_parent_below(const struct namespace *ns, const struct inode *inode,
 
 bool ns_is_removed(const struct namespace *ns, const struct inode *inode)
 {
-    bool may_be_open = inode->held || (inode->orphan && ns->holds_all);
+    bool may_be_open = inode->held || (inode->orphan && ns->open_files.holds_all);
     return !may_be_open && inode_live_dentry(ns, inode, NULL) == NULL;
 }
 

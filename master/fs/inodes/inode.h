@@ -1,6 +1,5 @@
 /*
- * inode: how inodes lie in memory; for namespace*.c, entries.c, inode_chunks.c, record.c and
- * image.c only. Floor 5.
+ * inode: how inodes lie in memory. Part of internal.h. Floor 5.
  *
  * Ten million files must fit: an inode is one cache line, a directory entry (struct dentry) half of
  * one, references are 32-bit slab numbers, and names live in slabs by size.
@@ -222,14 +221,6 @@ struct ns_refusal {
     uint64_t limit, used, more;
 };
 
-/* See reservations.h. */
-struct ns_reservations {
-    struct reservation *items; /* sorted by inode */
-    uint32_t count;
-    size_t cap;
-    uint64_t bytes; /* no quota is charged more */
-};
-
 /* A directory that is being counted anew (recount.c). */
 struct ns_recounted {
     uint32_t dir; /* slab reference; 0: none */
@@ -249,6 +240,27 @@ struct ns_goals {
     struct ns_walk walk;
 };
 
+/* The next three and struct ns_retentions belong to features. Only the files that tools/shape.py
+ * names may use them, through trash_state and the like. */
+struct ns_trash {
+    struct past_table past;
+    int64_t history_ms;           /* name history starts here; NS_HISTORY_NONE: it is off */
+    struct ns_inode_list freeing; /* the tops of the trees that ns_reap takes apart */
+};
+
+/* What the open files of sessions keep: orphans.h, reservations.h. */
+struct ns_open_files {
+    struct ns_inode_list orphans;
+    bool holds_all;
+    uint64_t late_removals; /* removed files that were closed */
+    struct ns_reservations {
+        struct reservation *items; /* sorted by inode */
+        uint32_t count;
+        size_t cap;
+        uint64_t bytes; /* no quota is charged more */
+    } reservations;
+};
+
 struct ns_saved {
     uint32_t top;                /* of the hidden tree; 0: there has never been a snapshot */
     uint32_t views;              /* the latest */
@@ -256,8 +268,10 @@ struct ns_saved {
     struct ns_rollback rollback; /* zeroed: none is under way */
 };
 
+/* Private to this folder. */
 struct namespace
 {
+    struct chunkmap chunkmap;
     struct ns_options options;
     struct slab inodes;
     struct slab dentries;
@@ -268,25 +282,21 @@ struct namespace
     struct index by_id;
     struct index by_name;
     bool loads; /* by_name is made when all is there: entries_index */
-    struct chunkmap chunkmap;
     struct ns_ids inode_ids;
-    uint64_t replayed_inode; /* the next inode's number (draw.h); 0: from inode_ids */
+    uint64_t replayed_inode; /* the next inode's number (super.h); 0: from inode_ids */
     struct ns_ids handle_ids;
     uint32_t root;
     struct ns_inode_list anonymous; /* the longest silent first */
-    struct ns_inode_list trash;
-    struct ns_inode_list orphans;
-    bool holds_all;
+    struct ns_trash trash;
+    struct ns_open_files open_files;
     uint64_t bucket_changes;
-    uint64_t late_removals; /* removed files that were closed */
     struct ns_links links;
     struct ns_recounted *recounted; /* NULL: nobody counts */
     struct pending *pending;        /* NULL: changes are not tracked (pending.h) */
     uint64_t *cutting;              /* ids of files that are, or were, being cut */
     size_t cutting_count, cutting_cap;
-    uint64_t table_bytes;  /* of chunk tables' segment arrays */
-    uint32_t stored_epoch; /* see struct chunk_table */
-    struct ns_reservations reservations;
+    uint64_t table_bytes;               /* of chunk tables' segment arrays */
+    uint32_t stored_epoch;              /* see struct chunk_table */
     struct policy *policies;            /* by inode */
     uint32_t quota_count;               /* of them with a quota */
     uint32_t label_count, events_count; /* likewise */
@@ -306,9 +316,7 @@ struct namespace
     uint64_t account_uids[64]; /* see ns_may_have_account */
     int64_t stamp_ms;          /* of the last ns_stamp */
     uint32_t stamp_count;      /* earlier ones within that millisecond */
-    struct past_table past;
-    int64_t history_ms; /* name history starts here; NS_HISTORY_NONE: it is off */
-    int64_t uptime_ms;  /* see uptime.h */
+    int64_t uptime_ms;         /* see super.h */
     uint64_t files;
     uint64_t directories;
     uint64_t length_bytes;
@@ -326,9 +334,47 @@ struct namespace
     uint32_t acl_count; /* owners that have an ACL */
 };
 
+static inline struct ns_trash *trash_state(const struct namespace *ns)
+{
+    return (struct ns_trash *)&ns->trash;
+}
+static inline struct ns_open_files *open_file_state(const struct namespace *ns)
+{
+    return (struct ns_open_files *)&ns->open_files;
+}
+static inline struct ns_saved *snapshot_state(const struct namespace *ns)
+{
+    return (struct ns_saved *)&ns->saved;
+}
+static inline struct ns_retentions *retention_state(const struct namespace *ns)
+{
+    return (struct ns_retentions *)&ns->retention;
+}
+static inline const struct ns_options *ns_options(const struct namespace *ns)
+{
+    return &ns->options;
+}
+static inline struct pending *ns_pending_table(const struct namespace *ns)
+{
+    return ns->pending;
+}
 static inline struct inode *inode_at(const struct namespace *ns, uint32_t ref)
 {
     return ref != 0 ? slab_at(&ns->inodes, ref) : NULL;
+}
+static inline struct inode *ns_root(const struct namespace *ns)
+{
+    return inode_at(ns, ns->root);
+}
+/* The first inode in use from this reference on; 0: none. */
+static inline uint32_t inode_next_ref(const struct namespace *ns, uint32_t ref)
+{
+    return slab_next_used(&ns->inodes, ref);
+}
+static inline const struct ns_owner *inode_owner(const struct namespace *ns,
+                                                 const struct inode *inode)
+{
+    return &ns->owners[inode->owner];
 }
 static inline uint32_t inode_ref(const struct namespace *ns, const struct inode *inode)
 {
@@ -345,6 +391,11 @@ static inline uint32_t dentry_ref(const struct namespace *ns, const struct dentr
 static inline struct inode *dentry_inode(const struct namespace *ns, const struct dentry *dentry)
 {
     return slab_at(&ns->inodes, dentry->inode);
+}
+/* REQUIRES: dentry->kept. */
+static inline struct past *dentry_past(const struct namespace *ns, const struct dentry *dentry)
+{
+    return slab_at(&ns->trash.past.slab, dentry->past);
 }
 /* REQUIRES: file->has_links. */
 static inline struct link_table *inode_links(const struct namespace *ns, const struct inode *file)
@@ -400,6 +451,7 @@ void dentry_set_kept(struct namespace *ns, struct dentry *dentry, bool kept);
 /* As dentry_use_add, for any entry of this directory. */
 void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *more);
 void dir_use_take(struct namespace *ns, struct inode *dir, const struct dir_use *less);
+void dir_use_watch(struct namespace *ns, struct ns_recounted *watch); /* NULL: no more */
 static inline uint32_t inode_type(const struct inode *inode)
 {
     return inode->is_dir ? INODE_DIR : INODE_FILE;
@@ -438,8 +490,13 @@ void ns_release_owner(struct namespace *ns, uint16_t owner);
 void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner);
 /* A file or directory with this id, in the id index and the counters. After ns_reserve_inodes. */
 struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir);
-/* The next id; moves the persisted limit when half of the range is used. Room for RECORD_SUPER. */
-uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *changes);
+/* These move the stored limit when half of its range is used. Room for RECORD_SUPER. */
+uint64_t ns_new_inode_id(struct namespace *ns, struct changes *changes); /* see ns_draw_again */
+/* For a copy that a snapshot saves: a replayed number is meant for the change that follows. */
+uint64_t ns_new_saved_id(struct namespace *ns, struct changes *changes);
+uint64_t ns_new_handle(struct namespace *ns, struct changes *changes); /* after ns_check_handles */
+/* STARTING; BUSY: there are no handles left. */
+enum gfs_err ns_check_handles(const struct namespace *ns) GFS_MUST_CHECK;
 /* Out of the id index and the counters, memory freed: no name, no chunks, in no list. */
 void ns_drop_inode(struct namespace *ns, struct inode *inode);
 
@@ -447,132 +504,16 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode);
 struct inode *ns_list_first(const struct namespace *ns, const struct ns_inode_list *list);
 void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
 void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct inode *inode);
+/* These four write no record. The first two move a tree without a name to ns_reap, and back. */
+void ns_begin_freeing(struct namespace *ns, struct inode *top);
+void ns_cancel_freeing(struct namespace *ns, struct inode *top);
+void ns_begin_anonymous(struct namespace *ns, struct inode *file, int64_t now_ms);
+void ns_end_anonymous(struct namespace *ns, struct inode *file);
 
 void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_bytes);
 int64_t ns_clamp_time(int64_t time_ms);
 /* GFS_OK if only the last component may be missing; else why the path does not lead to it. */
 enum gfs_err ns_check_parent(const struct ns_resolved *at) GFS_MUST_CHECK;
-
-/* ---- namespace_cut.c ----------------------------------------------------------------------- */
-/* Gives back what the file has from this index on. Room for ns_cut_room_bytes of as many. Chunk 0
- * stands in the inode's record: the caller writes that. */
-void ns_cut_tail(struct namespace *ns, struct inode *file, uint32_t count, int64_t now_ms,
-                 struct changes *changes);
-size_t ns_cut_room_bytes(uint32_t chunks);
-enum gfs_err ns_cutting_reserve(struct namespace *ns) GFS_MUST_CHECK;
-/* The rest is given back by ns_cut_run. After ns_cutting_reserve. */
-void ns_cutting_add(struct namespace *ns, struct inode *file);
-/* For follow.c: another master has given the rest back. */
-void ns_cutting_remove(struct namespace *ns, struct inode *file);
-/* Whether this length would expose chunks that are still being cut off. */
-bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes);
-
-/* Releases the chunk at the index, which becomes a hole. Room for RECORD_CHUNK. */
-void ns_release_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
-                      int64_t now_ms, struct changes *changes);
-/* The same for a chunk that the file has replaced already. */
-void ns_let_go_chunk(struct namespace *ns, const struct inode *file, struct chunk *chunk,
-                     int64_t now_ms, struct changes *changes);
-/* Updates a directory's times after its entries changed. Room for RECORD_INODE. */
-void ns_dir_changed(struct namespace *ns, struct inode *dir, int64_t now_ms,
-                    struct changes *changes);
-/* Puts a chunk with a new handle into the hole, with one reference, not yet in the changes. After
- * chunkmap_reserve and inode_chunks_reserve. */
-struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
-                           uint64_t handle);
-/* Writes what names the chunk at this index. Room for RECORD_INODE + RECORD_SEGMENT. */
-void ns_put_place(struct namespace *ns, const struct inode *file, uint32_t chunk_index,
-                  struct changes *changes);
-/* To the trash, with all that is in it. Room for RECORD_INODE. */
-void ns_discard_tree(struct namespace *ns, struct inode *inode, struct changes *changes);
-/* Drops a nameless inode and releases its chunk. One with entries or a chunk table goes to the
- * trash, and an open file stays as an orphan. Room for RECORD_INODE + RECORD_CHUNK. now_ms may be
- * CHUNK_AT_ONCE_MS. */
-void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes);
-/* Frees a disconnected entry, and discards the inode with its last one. Room and now_ms as for
- * ns_discard. Returns the steps that link_refresh took. */
-uint32_t ns_release_dentry(struct namespace *ns, struct dentry *dentry, int64_t now_ms,
-                           struct changes *changes);
-/* Connects the entry, as a new name of its inode. After entries_reserve. Room for 2 RECORD_INODE +
- * RECORD_NAME. */
-void ns_give_name(struct namespace *ns, struct dentry *dentry, struct inode *dir,
-                  const struct path_name *name, int64_t now_ms, struct changes *changes);
-
-/* ---- namespace_names.c --------------------------------------------------------------------- */
-/* Makes a file with the policies of from_dir; parent NULL: an anonymous one. Checks no quota. */
-enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const struct path_name *name,
-                          const struct ns_create_args *args, const struct inode *from_dir,
-                          int64_t now_ms, struct changes *changes,
-                          struct inode **ret_inode) GFS_MUST_CHECK;
-/* The caller gives the file another place, and writes its record. */
-void ns_end_anonymous(struct namespace *ns, struct inode *file);
-struct ns_memo;
-/* Takes away a name that is removed or replaced. An inode's last name goes to the trash if the memo
- * has a text. Room as for ns_take_name and ns_discard. */
-void ns_displace(struct namespace *ns, const struct ns_resolved *at, struct ns_memo *take_memo,
-                 int64_t now_ms, struct changes *changes);
-
-/* ---- namespace_memo.c ---------------------------------------------------------------------- */
-/* A name that is about to be taken away, and what is to be remembered of it. */
-struct ns_memo {
-    uint8_t *text; /* NULL: nothing */
-    uint16_t text_bytes;
-    uint8_t name_bytes;
-    uint8_t by_bytes;
-    uint32_t keep_s;
-    bool forgets; /* without a text: see struct ns_bin */
-};
-/* bin NULL: nothing. whole: the path, for what is to be kept, else the name. Room for `count`
- * memos of the operation, this one included. BUSY. */
-enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const struct path *path,
-                          bool whole, uint32_t count, struct ns_memo *ret_memo) GFS_MUST_CHECK;
-/* The same with the whole path of a name, however it was reached. */
-enum gfs_err ns_memo_init_at(struct namespace *ns, const struct ns_bin *bin,
-                             const struct ns_resolved *at, uint32_t count,
-                             struct ns_memo *ret_memo) GFS_MUST_CHECK;
-void ns_memo_release(struct ns_memo *memo);
-/* Disconnects the entry and remembers its name. Room for RECORD_NAME + RECORD_PAST. */
-void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
-                  int64_t now_ms, struct changes *changes);
-
-/* For the load: a record with its text, and the entry that it holds. After past_reserve. */
-void ns_restore_past(struct namespace *ns, const struct past *past, struct dentry *held);
-/* For follow.c. Detaches the entry that the record holds, if any; the record stays. */
-void ns_unhold_past(struct namespace *ns, struct past *past);
-
-/* ---- namespace_past.c ---------------------------------------------------------------------- */
-/* Drops the record early, and discards what it holds. NO_MEMORY. */
-enum gfs_err ns_evict_past(struct namespace *ns, struct past *past, int64_t now_ms,
-                           struct changes *changes) GFS_MUST_CHECK;
-
-/* ---- namespace_links.c --------------------------------------------------------------------- */
-/* Makes sure that ns_add_link and ns_give_name succeed; they must follow. TOO_MANY_LINKS, BUSY. */
-enum gfs_err ns_reserve_link(struct namespace *ns, const struct inode *file, uint32_t name_bytes,
-                             struct changes *changes, struct link **ret_room) GFS_MUST_CHECK;
-/* Returns a further entry of a named file, still disconnected. */
-struct dentry *ns_add_link(struct namespace *ns, struct inode *file, struct link *take_room,
-                           struct changes *changes);
-
-/* ---- orphans.c ----------------------------------------------------------------------------- */
-/* Whether the inode must stay when it has no name. */
-bool orphan_is_due(const struct namespace *ns, const struct inode *inode);
-/* Makes a nameless file an orphan, and charges it to that directory. Writes no record. */
-void orphan_begin(struct namespace *ns, struct inode *file, uint64_t quota_dir);
-/* The same in two steps, for a load, which may meet the directory later. */
-void orphan_mark(struct namespace *ns, struct inode *file, uint64_t quota_dir);
-void orphan_charge_all(struct namespace *ns);
-/* Undoes orphan_begin. Does nothing for other inodes. */
-void orphan_end(struct namespace *ns, struct inode *file);
-
-/* ---- namespace_at.c ------------------------------------------------------------------------ */
-/* Call before a record is dropped early: history is incomplete up to it. Room for RECORD_NAME. */
-void ns_history_ends(struct namespace *ns, const struct past *past, int64_t now_ms,
-                     struct changes *changes);
-/* The same for the record's directory alone, which may be gone. Room for RECORD_INODE. */
-void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_ms,
-                    struct changes *changes);
-/* Uptime since the record was made; 0 if that is not known. */
-int64_t ns_past_age_ms(const struct namespace *ns, const struct past *past);
 
 /* ---- inode_chunks.c ------------------------------------------------------------------------ */
 uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file,
@@ -581,6 +522,7 @@ uint32_t inode_chunk_ref(const struct namespace *ns, const struct inode *file,
 uint32_t inode_chunk_held(const struct namespace *ns, const struct inode *file,
                           uint32_t chunk_index);
 bool inode_has_segment(const struct namespace *ns, const struct inode *file, uint32_t segment);
+enum gfs_err inode_segments_reserve(struct namespace *ns, uint32_t count) GFS_MUST_CHECK;
 /* Makes room for a chunk at this index: the set after it cannot fail. */
 enum gfs_err inode_chunks_reserve(struct namespace *ns, struct inode *file,
                                   uint32_t chunk_index) GFS_MUST_CHECK;
@@ -593,5 +535,13 @@ void inode_chunks_cut(struct namespace *ns, struct inode *file, uint32_t count);
 uint32_t inode_chunk_count(const struct inode *file);
 bool inode_has_same_chunks(const struct namespace *ns, const struct inode *one,
                            const struct inode *other);
+enum gfs_err ns_cutting_reserve(struct namespace *ns) GFS_MUST_CHECK;
+/* The rest is given back by ns_cut_run. After ns_cutting_reserve. */
+void ns_cutting_add(struct namespace *ns, struct inode *file);
+/* A file that is being cut; NULL: none. */
+struct inode *ns_cutting_next(struct namespace *ns);
+void ns_cutting_remove(struct namespace *ns, struct inode *file);
+/* Whether this length would expose chunks that are still being cut off. */
+bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes);
 
 #endif

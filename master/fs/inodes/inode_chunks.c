@@ -83,6 +83,11 @@ static enum gfs_err inode_table_grow(struct namespace *ns, struct chunk_table *t
     return GFS_OK;
 }
 
+enum gfs_err inode_segments_reserve(struct namespace *ns, uint32_t count)
+{
+    return slab_reserve(&ns->segments, count);
+}
+
 enum gfs_err inode_chunks_reserve(struct namespace *ns, struct inode *file, uint32_t chunk_index)
 {
     if (chunk_index == 0 && !file->has_table) {
@@ -214,4 +219,53 @@ void inode_chunks_cut(struct namespace *ns, struct inode *file, uint32_t count)
         file->has_table = 0;
         file->first = only;
     }
+}
+
+/* ---- files that are being cut -------------------------------------------------------------- */
+enum gfs_err ns_cutting_reserve(struct namespace *ns)
+{
+    if (!ARRAY_RESERVE(ns->cutting, ns->cutting_cap, ns->cutting_count + 1)) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    return GFS_OK;
+}
+
+void ns_cutting_add(struct namespace *ns, struct inode *file)
+{
+    assert(!file->cutting && ns->cutting_count < ns->cutting_cap);
+    file->cutting = 1;
+    ns->cutting[ns->cutting_count++] = file->id;
+}
+
+void ns_cutting_remove(struct namespace *ns, struct inode *file)
+{
+    size_t end = ns->cutting_count;
+    while (end > 0 && ns->cutting[end - 1] != file->id) {
+        end--;
+    }
+    if (end > 0) {
+        ns->cutting[end - 1] = ns->cutting[--ns->cutting_count];
+    }
+    file->cutting = 0;
+}
+
+bool ns_cutting_forbids(const struct inode *file, uint64_t length_bytes)
+{
+    uint64_t kept = (uint64_t)inode_chunk_count(file) << file->chunk_shift;
+    return file->cutting && length_bytes > kept;
+}
+
+bool ns_is_cutting(const struct namespace *ns)
+{
+    return ns->cutting_count > 0;
+}
+
+struct inode *ns_cutting_next(struct namespace *ns)
+{
+    struct inode *file = NULL;
+    while (ns->cutting_count > 0 && file == NULL) {
+        file = inode_find(ns, ns->cutting[ns->cutting_count - 1]);
+        ns->cutting_count -= file == NULL; /* reaped */
+    }
+    return file;
 }

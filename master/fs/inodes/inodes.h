@@ -14,7 +14,7 @@
 #include "path.h"
 #include "policy.h"
 #include "rare_parts.h"
-#include "uptime.h"
+#include "super.h"
 #include "xattr_list.h"
 
 #endif

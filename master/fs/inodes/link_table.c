@@ -28,7 +28,7 @@ struct dentry *past_dentry(const struct namespace *ns, const struct past *past)
     do {
         dentry = inode_dentry_at(ns, inode, --i);
         assert(dentry->kept);
-    } while (dentry->past != slab_ref(&ns->past.slab, past));
+    } while (dentry->past != slab_ref(&ns->trash.past.slab, past));
     return dentry;
 }
 
@@ -273,7 +273,8 @@ void link_remove(struct namespace *ns, struct dentry *dentry)
     slab_free(&ns->dentries, ref);
 }
 
-uint64_t link_recheck(struct link_table *table, uint64_t from_order)
+/* Marks a part of the entries as unchecked. Returns the order of the next part; 0: none. */
+static uint64_t link_recheck(struct link_table *table, uint64_t from_order)
 {
     uint32_t at = count_up_to(table, from_order - 1);
     for (uint32_t left = LINK_CHECK_MAX; left > 0 && at < table->count; left--) {
@@ -281,6 +282,27 @@ uint64_t link_recheck(struct link_table *table, uint64_t from_order)
     }
     return at < table->count && table->links[at].order != LINK_ORDER_KEPT ? table->links[at].order
                                                                           : 0;
+}
+
+bool link_sweep_is_due(const struct namespace *ns)
+{
+    return ns->links.sweep_rounds > 0;
+}
+
+struct link_table *link_sweep_next(struct namespace *ns)
+{
+    struct ns_links *links = &ns->links;
+    if (links->sweep_order == 0) {
+        links->sweep_at = slab_next_used(&links->tables, links->sweep_at + 1);
+        links->sweep_order = links->sweep_at != 0;
+    }
+    if (links->sweep_at == 0) {
+        links->sweep_rounds--;
+        return NULL;
+    }
+    struct link_table *table = slab_at(&links->tables, links->sweep_at);
+    links->sweep_order = link_recheck(table, links->sweep_order);
+    return table;
 }
 
 /* Returns the number of steps taken. */

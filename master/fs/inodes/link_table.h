@@ -57,14 +57,14 @@ void link_remove(struct namespace *ns, struct dentry *dentry);
 /* Recomputes the primary entry and nlink, and frees a table of one entry. Returns the number of
  * steps taken. Does nothing without a table. */
 uint32_t link_refresh(struct namespace *ns, struct inode *inode);
-/* Has the next link_refresh check a part of the entries again, from this order on. Returns the
- * order at which the next part begins; 0: there is none. */
-uint64_t link_recheck(struct link_table *table, uint64_t from_order);
 /* link_refresh for all files, after a load. */
 void link_refresh_all(struct namespace *ns);
 
-/* ---- link_sweep.c ---- */
+/* ---- the sweep: master/fs/files/link_sweep.c ---- */
 /* One slice. Files that change get a new ctime and a record, unless `changes` is NULL. */
 void link_sweep(struct namespace *ns, int64_t now_ms, struct changes *changes);
+bool link_sweep_is_due(const struct namespace *ns);
+/* The table whose next entries are now unchecked; NULL: a round has ended. REQUIRES: it is due. */
+struct link_table *link_sweep_next(struct namespace *ns);
 
 #endif

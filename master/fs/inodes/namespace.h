@@ -31,6 +31,7 @@
 #define NS_TARGET_MAX_BYTES (GFS_PATH_MAX_BYTES - 1) /* of a symbolic link */
 #define NS_LIST_MAX         1000u
 #define NS_ID_RANGE         (1u << 20) /* ids that a start claims */
+#define NS_CLOCK_SKEW_MS    60000 /* by which the wall times of an earlier leader may be ahead */
 
 struct auth_ids;
 struct Gfs__RareRecord;
@@ -99,17 +100,6 @@ struct ns_counters {
     uint64_t xattr_bytes, xattr_max_bytes;
 };
 
-/* An empty namespace without even a root: ns_format makes it, or image_load (image.h) fills it. */
-enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns) GFS_MUST_CHECK;
-void ns_free(struct namespace *ns);
-/* Makes the root of a new cluster. */
-enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_BYTES],
-                       int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
-/* After image_load, instead of ns_format: claims a range of ids. Until this has been called
- * mutations answer STARTING. The changes must be durable before anything is served (of ns_format
- * too): ids that a crash made unknown are then never given out again. */
-enum gfs_err ns_start(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
-
 /* Where the namespace came from, if it was restored or rebuilt. */
 enum ns_origin_kind { NS_ORIGIN_OWN = 0, NS_ORIGIN_BACKUP = 1, NS_ORIGIN_CHUNKSERVERS = 2 };
 struct ns_origin {
@@ -121,26 +111,21 @@ struct ns_origin {
     bool is_unfinished; /* archives, mirrors and standbys may have what it has lost */
     int64_t lost_from_ms, lost_until_ms; /* of the lost changes; ns_begin_again sets the first */
 };
-/* For a restored or rebuilt namespace: moves its ids far past any that the lost master may have
- * given out. TOO_LARGE: there are none left. */
-enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin,
-                            struct changes *changes) GFS_MUST_CHECK;
-const struct ns_origin *ns_origin(const struct namespace *ns);
-/* From now on unknown chunks are deleted as ever. */
-enum gfs_err ns_give_up_unknown(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
-enum gfs_err ns_finish_recovery(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
-void ns_cluster_id(const struct namespace *ns, uint8_t ret_id[GFS_UUID_BYTES]);
-struct chunkmap *ns_chunkmap(struct namespace *ns);
-/* Handles from here on were never given out. */
-uint64_t ns_handle_limit(const struct namespace *ns);
-uint64_t ns_handle_next(const struct namespace *ns);
-/* Claims a range of handles from `next` on. REQUIRES: next >= ns_handle_next. TOO_LARGE. */
-enum gfs_err ns_skip_handles(struct namespace *ns, uint64_t next,
-                             struct changes *changes) GFS_MUST_CHECK;
-uint64_t ns_inode_next(const struct namespace *ns); /* later inodes have at least this number */
-/* The same for inode numbers. Does nothing if there are too few above `next`. */
-enum gfs_err ns_skip_inodes(struct namespace *ns, uint64_t next,
-                            struct changes *changes) GFS_MUST_CHECK;
+
+/* An empty namespace without even a root: ns_format makes it, or image_load (image.h) fills it. */
+enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns) GFS_MUST_CHECK;
+void ns_free(struct namespace *ns);
+/* Makes the root of a new cluster. */
+enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_BYTES],
+                       int64_t now_ms, struct changes *changes) GFS_MUST_CHECK;
+/* The chunk map is the first member of the namespace. */
+static inline struct chunkmap *ns_chunkmap(const struct namespace *ns)
+{
+    return (struct chunkmap *)ns;
+}
+/* For master/fs/tree/pending.h. The entries up to `durable` are durable. NO_MEMORY. */
+enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable) GFS_MUST_CHECK;
+void ns_pending_stop(struct namespace *ns);
 void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters);
 
 /* ---- reading ------------------------------------------------------------------------------- */
@@ -576,9 +561,6 @@ bool ns_has_lost_names(const struct namespace *ns, const struct inode *inode);
 bool ns_is_kept(const struct namespace *ns, const struct inode *inode);
 /* A counter, never 0, that changes whenever anything is removed, replaced or renamed. */
 uint64_t ns_removals(const struct namespace *ns);
-/* A handle for a copy of a chunk, never given out again. BUSY, STARTING. */
-enum gfs_err ns_take_handle(struct namespace *ns, struct changes *changes,
-                            uint64_t *ret_handle) GFS_MUST_CHECK;
 /*
  * The file lets go of the shared chunk at the index and gets a copy of it instead, under a handle
  * from ns_take_handle: version 1, the file's goal, the rest as the old one's; `truncating`, as by

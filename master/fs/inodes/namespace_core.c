@@ -1,4 +1,5 @@
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,10 +13,13 @@
 #include "record.h"
 #include "retention_default.h"
 #include "saved_table.h"
-#include "uptime.h"
+#include "super.h"
 
 #define NS_COUNT_MAX           (1u << 31)
 #define NS_XATTR_DEFAULT_BYTES (1u << 30)
+#define QUOTA_PATH_BYTES       96u /* of the directory's path in an error; of a longer one the end */
+
+static_assert(offsetof(struct namespace, chunkmap) == 0, "see ns_chunkmap");
 
 enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
 {
@@ -61,9 +65,9 @@ enum gfs_err ns_new(const struct ns_options *options, struct namespace **ret_ns)
                ns);
     chunkmap_init(&ns->chunkmap, ns->options.seed);
     rare_init(ns);
-    past_init(&ns->past, ns->options.seed);
+    past_init(&ns->trash.past, ns->options.seed);
     ns->format = RECORD_FORMAT_BASE;
-    ns->history_ms = NS_HISTORY_NONE;
+    ns->trash.history_ms = NS_HISTORY_NONE;
     ns_uptime_set(ns, 0);
     *ret_ns = ns;
     return GFS_OK;
@@ -82,7 +86,7 @@ void ns_free(struct namespace *ns)
     policy_release(ns);
     rare_release(ns);
     link_tables_release(ns);
-    past_release(&ns->past);
+    past_release(&ns->trash.past);
     chunkmap_release(&ns->chunkmap);
     index_release(&ns->by_name);
     index_release(&ns->by_id);
@@ -99,7 +103,7 @@ void ns_free(struct namespace *ns)
     }
     free(ns->owners);
     free(ns->cutting);
-    free(ns->reservations.items);
+    free(ns->open_files.reservations.items);
     free(ns);
 }
 
@@ -119,150 +123,26 @@ enum gfs_err ns_format(struct namespace *ns, const uint8_t cluster_id[GFS_UUID_B
     }
     memcpy(ns->cluster_id, cluster_id, GFS_UUID_BYTES);
     ns->format = RECORD_FORMAT;
-    struct inode *root = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
+    struct inode *root = ns_add_inode(ns, ns_new_inode_id(ns, changes), true);
     root->goal = ns->options.goal_default;
     root->mode = 0755;
     ns_stamp(ns, root, NS_STAMP_ALL, now_ms);
-    ns->root = inode_ref(ns, root);
     record_put_super(ns, changes);
     record_put_inode(ns, root, changes);
     return GFS_OK;
 }
 
-enum gfs_err ns_start(struct namespace *ns, struct changes *changes)
+enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable)
 {
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
-    if (err == GFS_OK) {
-        ns->inode_ids.limit = ns->inode_ids.next + NS_ID_RANGE;
-        ns->handle_ids.limit = ns->handle_ids.next + NS_ID_RANGE;
-        record_put_super(ns, changes);
-    }
-    return err;
+    assert(ns->pending == NULL);
+    ns->pending = pending_new(ns->options.seed, durable);
+    return ns->pending != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
 }
 
-#define BEGIN_AGAIN_INODES  (1ull << 32)
-#define BEGIN_AGAIN_HANDLES (1ull << 40)
-
-enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin,
-                            struct changes *changes)
+void ns_pending_stop(struct namespace *ns)
 {
-    if (ns->inode_ids.next > NS_ID_MAX - BEGIN_AGAIN_INODES ||
-        ns->handle_ids.next > NS_HANDLE_MAX - BEGIN_AGAIN_HANDLES) {
-        return GFS_ERR_TOO_LARGE;
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES + RECORD_ORIGIN_MAX_BYTES);
-    if (err == GFS_OK) {
-        ns->inode_ids.next += BEGIN_AGAIN_INODES;
-        ns->handle_ids.next += BEGIN_AGAIN_HANDLES;
-        ns->inode_ids.limit = ns->inode_ids.next;
-        ns->handle_ids.limit = ns->handle_ids.next;
-        /* What an unfinished recovery has lost is still missing. */
-        int64_t from_ms = ns->origin.is_unfinished ? ns->origin.lost_from_ms : origin->as_of_ms;
-        ns->origin = *origin;
-        ns->origin.lost_from_ms = from_ms;
-        ns->origin.is_unfinished = origin->recovery != 0;
-        record_put_super(ns, changes);
-        record_put_origin(ns, changes);
-    }
-    return err;
-}
-
-const struct ns_origin *ns_origin(const struct namespace *ns)
-{
-    return &ns->origin;
-}
-
-enum gfs_err ns_finish_recovery(struct namespace *ns, struct changes *changes)
-{
-    enum gfs_err err = changes_reserve(changes, RECORD_ORIGIN_MAX_BYTES);
-    if (err == GFS_OK) {
-        ns->origin.is_unfinished = false;
-        record_put_origin(ns, changes);
-    }
-    return err;
-}
-
-enum gfs_err ns_give_up_unknown(struct namespace *ns, struct changes *changes)
-{
-    enum gfs_err err = changes_reserve(changes, RECORD_ORIGIN_MAX_BYTES);
-    if (err == GFS_OK) {
-        ns->origin.keeps_unknown = false;
-        record_put_origin(ns, changes);
-    }
-    return err;
-}
-
-void ns_cluster_id(const struct namespace *ns, uint8_t ret_id[GFS_UUID_BYTES])
-{
-    memcpy(ret_id, ns->cluster_id, GFS_UUID_BYTES);
-}
-
-uint64_t ns_handle_limit(const struct namespace *ns)
-{
-    return ns->handle_ids.limit;
-}
-
-uint64_t ns_handle_next(const struct namespace *ns)
-{
-    return ns->handle_ids.next;
-}
-
-enum gfs_err ns_skip_handles(struct namespace *ns, uint64_t next, struct changes *changes)
-{
-    assert(next >= ns->handle_ids.next);
-    if (next > NS_HANDLE_MAX - NS_ID_RANGE) {
-        return GFS_ERR_TOO_LARGE;
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
-    if (err == GFS_OK) {
-        ns->handle_ids = (struct ns_ids){next, next + NS_ID_RANGE};
-        record_put_super(ns, changes);
-    }
-    return err;
-}
-
-uint64_t ns_inode_next(const struct namespace *ns)
-{
-    return ns->inode_ids.next;
-}
-
-enum gfs_err ns_skip_inodes(struct namespace *ns, uint64_t next, struct changes *changes)
-{
-    assert(next >= ns->inode_ids.next);
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
-    if (err == GFS_OK && next <= NS_ID_MAX - BEGIN_AGAIN_INODES) {
-        ns->inode_ids = (struct ns_ids){next, next + NS_ID_RANGE};
-        record_put_super(ns, changes);
-    }
-    return err;
-}
-
-int64_t ns_uptime_ms(const struct namespace *ns)
-{
-    return ns->uptime_ms;
-}
-
-void ns_uptime_set(struct namespace *ns, int64_t uptime_ms)
-{
-    ns->uptime_ms = uptime_ms > 0 ? uptime_ms : 1;
-    ns->chunkmap.now_s = (uint32_t)((ns->uptime_ms + 999) / 1000);
-}
-
-enum gfs_err ns_uptime_save(const struct namespace *ns, struct changes *changes)
-{
-    if (past_first(&ns->past) == NULL && ns->retention.records == 0 && !saved_is_in_use(ns)) {
-        return GFS_ERR_NOT_FOUND;
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_NAME_MAX_BYTES);
-    if (err == GFS_OK) {
-        record_put_history(ns, changes);
-    }
-    return err;
-}
-
-struct chunkmap *ns_chunkmap(struct namespace *ns)
-{
-    return &ns->chunkmap;
+    pending_free(ns->pending);
+    ns->pending = NULL;
 }
 
 void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
@@ -270,7 +150,7 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
     uint64_t memory = slab_memory_bytes(&ns->inodes) + slab_memory_bytes(&ns->tables) +
                       slab_memory_bytes(&ns->segments) + slab_memory_bytes(&ns->uses) +
                       index_memory_bytes(&ns->by_id) + index_memory_bytes(&ns->by_name) +
-                      chunkmap_memory_bytes(&ns->chunkmap) + past_memory_bytes(&ns->past) +
+                      chunkmap_memory_bytes(&ns->chunkmap) + past_memory_bytes(&ns->trash.past) +
                       slab_memory_bytes(&ns->dentries) + slab_memory_bytes(&ns->links.tables) +
                       ns->links.bytes + ns->table_bytes + rare_memory_bytes(ns);
     for (uint32_t i = 0; i < NS_NAME_SLABS; i++) {
@@ -282,11 +162,11 @@ void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
         .chunks = ns->chunkmap.live_count - ns->chunkmap.part_count,
         .length_bytes = ns->length_bytes,
         .anonymous = ns->anonymous.count,
-        .trash = ns->trash.count,
-        .kept_entries = ns->past.totals.entries,
-        .kept_files = ns->past.totals.files,
-        .kept_directories = ns->past.totals.directories,
-        .kept_bytes = ns->past.totals.bytes,
+        .trash = ns->trash.freeing.count,
+        .kept_entries = ns->trash.past.totals.entries,
+        .kept_files = ns->trash.past.totals.files,
+        .kept_directories = ns->trash.past.totals.directories,
+        .kept_bytes = ns->trash.past.totals.bytes,
         .memory_bytes = memory,
         .xattr_bytes = ns_limit_use(ns, LIMIT_XATTR_MEMORY).used,
         .xattr_max_bytes = ns->options.xattr_max_bytes,
@@ -305,36 +185,6 @@ enum gfs_err ns_inode_live(const struct namespace *ns, uint64_t inode_id, struct
         *ret_inode = inode;
     }
     return err;
-}
-
-enum gfs_err ns_reserve_inodes(struct namespace *ns, uint32_t count)
-{
-    if (ns->inode_ids.limit == 0) {
-        return GFS_ERR_STARTING;
-    }
-    if (ns->inode_ids.limit > NS_ID_MAX - NS_ID_RANGE) {
-        return GFS_ERR_BUSY;
-    }
-    enum gfs_err err = ns_limit_check_names(ns, count);
-    return err == GFS_OK ? ns_reserve_slots(ns, count) : err;
-}
-
-uint64_t ns_take_id(struct namespace *ns, struct ns_ids *ids, struct changes *changes)
-{
-    if (ids == &ns->inode_ids && ns->replayed_inode != 0) {
-        uint64_t replayed = ns->replayed_inode;
-        ns->replayed_inode = 0;
-        return replayed;
-    }
-    assert(ids->next < ids->limit);
-    uint64_t id = ids->next++;
-    /* Half a range ahead: longer than the journal's queue, so that the new limit is durable before
-     * an id beyond the old one is told to anybody. */
-    if (ids->limit - ids->next < NS_ID_RANGE / 2) {
-        ids->limit += NS_ID_RANGE / 2;
-        record_put_super(ns, changes);
-    }
-    return id;
 }
 
 void ns_drop_inode(struct namespace *ns, struct inode *inode)
@@ -398,6 +248,28 @@ size_t ns_nth_path(const struct namespace *ns, const struct inode *inode, uint32
     const struct dentry *dentry = inode_dentry_at(ns, inode, nth);
     return dentry_is_live(ns, dentry, &(uint32_t){0}) ? path_of(ns, dentry, ret_path, cap)
                                                       : SIZE_MAX;
+}
+
+void ns_note_refusal(struct namespace *ns, struct ns_refusal refusal)
+{
+    ns->refusal = refusal;
+}
+
+void ns_refusal_text(const struct namespace *ns, char *ret_text, size_t text_bytes)
+{
+    const struct ns_refusal *refusal = &ns->refusal;
+    const struct inode *dir = inode_find(ns, refusal->dir);
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    size_t bytes = dir != NULL ? ns_path(ns, dir, path, sizeof(path)) : 0;
+    size_t begin = bytes > QUOTA_PATH_BYTES ? bytes - QUOTA_PATH_BYTES : 0;
+    if (bytes > sizeof(path)) {
+        begin = bytes = 0;
+    }
+    snprintf(ret_text, text_bytes, "%s%.*s has quota_%s=%llu, uses %llu, and %llu more are needed",
+             begin > 0 ? "..." : "", (int)(bytes - begin), (const char *)path + begin,
+             refusal->key == POLICY_QUOTA_BYTES ? "bytes" : "files",
+             (unsigned long long)refusal->limit, (unsigned long long)refusal->used,
+             (unsigned long long)refusal->more);
 }
 
 bool ns_is_populated(const struct inode *inode)
@@ -479,4 +351,66 @@ enum gfs_err ns_list(const struct namespace *ns, const struct inode *dir, const 
 struct path_name ns_name(const struct namespace *ns, const struct inode *inode)
 {
     return entries_name(ns, inode);
+}
+
+/* ---- inodes without a name ----------------------------------------------------------------- */
+void ns_begin_freeing(struct namespace *ns, struct inode *top)
+{
+    if (!top->trash) { /* an unfinished clone has the mark from its start */
+        link_sweep_request(ns, top);
+        top->trash = 1;
+    }
+    ns_list_append(ns, &ns->trash.freeing, top);
+}
+
+void ns_cancel_freeing(struct namespace *ns, struct inode *top)
+{
+    ns_list_remove(ns, &ns->trash.freeing, top);
+    top->trash = 0;
+    link_sweep_request(ns, top);
+}
+
+void ns_begin_anonymous(struct namespace *ns, struct inode *file, int64_t now_ms)
+{
+    file->anonymous = 1;
+    inode_dentry(ns, file)->seen_ms = now_ms;
+    ns_list_append(ns, &ns->anonymous, file);
+}
+
+void ns_end_anonymous(struct namespace *ns, struct inode *file)
+{
+    ns_list_remove(ns, &ns->anonymous, file);
+    file->anonymous = 0;
+    inode_dentry(ns, file)->seen_ms = 0;
+    inode_dentry(ns, file)->placement_at = 0;
+}
+
+void ns_anonymous_touch(struct namespace *ns, struct inode *inode, int64_t now_ms)
+{
+    if (inode->anonymous) {
+        ns_list_remove(ns, &ns->anonymous, inode);
+        inode_dentry(ns, inode)->seen_ms = now_ms;
+        ns_list_append(ns, &ns->anonymous, inode);
+    }
+}
+
+void ns_anonymous_begin(struct namespace *ns, int64_t now_ms)
+{
+    for (uint32_t ref = ns->anonymous.first; ref != 0; ref = dentry_at(ns, ref)->right) {
+        dentry_at(ns, ref)->seen_ms = now_ms;
+    }
+}
+
+struct inode *ns_anonymous_oldest(const struct namespace *ns, int64_t *ret_seen_ms)
+{
+    struct inode *inode = ns_list_first(ns, &ns->anonymous);
+    if (inode != NULL) {
+        *ret_seen_ms = inode_dentry(ns, inode)->seen_ms;
+    }
+    return inode;
+}
+
+uint64_t ns_removals(const struct namespace *ns)
+{
+    return ns->trash.past.next_seq + ns->open_files.late_removals + 1;
 }

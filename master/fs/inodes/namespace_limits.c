@@ -36,7 +36,7 @@ static uint64_t memory_in_use(const struct namespace *ns)
     bytes += items_bytes(&ns->links.tables, 0) + ns->links.bytes;
     bytes += items_bytes(&ns->rare.items, 1) + ns->rare.dedup.used.bytes +
              ns->retention.records * RARE_RETENTION_BYTES;
-    bytes += items_bytes(&ns->past.slab, 2) + ns->past.text_bytes;
+    bytes += items_bytes(&ns->trash.past.slab, 2) + ns->trash.past.text_bytes;
     bytes += map->live_count * NS_CHUNK_BYTES + items_bytes(&map->overflows, 0) +
              items_bytes(&map->extensions.items, 1) + items_bytes(&map->stripe_sets, 0) +
              keepers_used_bytes(&map->keepers);
@@ -64,7 +64,7 @@ struct limit_use ns_limit_use(const struct namespace *ns, enum limit limit)
         return (struct limit_use){HASH_COUNT(ns->policies), POLICY_DIRECTORIES_MAX};
     default:
         assert(limit == LIMIT_TRASH_RECORDS);
-        return (struct limit_use){ns->past.slab.used_count, PAST_MAX};
+        return (struct limit_use){ns->trash.past.slab.used_count, PAST_MAX};
     }
 }
 

@@ -254,6 +254,31 @@ void goal_set_due(struct namespace *ns, struct inode *dir, bool is_due)
     }
 }
 
+bool goal_is_due_above(const struct namespace *ns, const struct inode *dir)
+{
+    while (ns->goals.due > 0 && dir != NULL && !dir->goal_due) {
+        dir = inode_parent(ns, dir);
+    }
+    return dir != NULL && dir->goal_due;
+}
+
+const struct inode *goal_find_due(struct namespace *ns, uint32_t looks)
+{
+    for (; looks > 0 && ns->goals.due > 0; looks--) {
+        ns->goals.at = inode_next_ref(ns, ns->goals.at + 1);
+        const struct inode *inode = inode_at(ns, ns->goals.at);
+        if (inode == NULL || (inode->goal_due && !ns_is_removed(ns, inode))) {
+            return inode;
+        }
+    }
+    return NULL;
+}
+
+struct ns_walk *goal_walk(struct namespace *ns)
+{
+    return &ns->goals.walk;
+}
+
 uint32_t ns_goal_of(const struct namespace *ns, const struct inode *inode)
 {
     return inode->goal != 0 ? inode->goal : policy_goal(ns, inode);

@@ -176,6 +176,9 @@ bool ns_has_had_snapshots(const struct namespace *ns);
 /* Those of the directory, the newest first. Returns their number. */
 size_t ns_snapshots_of(const struct namespace *ns, uint64_t dir,
                        const struct Gfs__SnapshotRecord *ret_records[GFS_SNAPSHOTS_MAX]);
+/* Releasing frees the views (master/fs/tree/views.h) made since the mark. */
+uint32_t ns_views_mark(const struct namespace *ns);
+void ns_views_release(struct namespace *ns, uint32_t mark);
 /* As ns_inode, but also a copy that a snapshot has saved. NULL: none. */
 struct inode *ns_chunk_holder(const struct namespace *ns, uint64_t inode_id);
 

@@ -22,6 +22,16 @@ struct policy {
     (1U << POLICY_QUOTA_BYTES | 1U << POLICY_QUOTA_FILES | 1U << POLICY_RETAIN_S | \
      1U << POLICY_RETAIN_MODE | 1U << POLICY_SNAPSHOTS | 1U << POLICY_PRIVATE_SNAPSHOTS)
 
+/* For a walk over all, by hh.next. */
+static inline struct policy *policy_first(const struct namespace *ns)
+{
+    return ns->policies;
+}
+static inline bool policy_any_quota(const struct namespace *ns)
+{
+    return ns->quota_count > 0;
+}
+void ns_note_refusal(struct namespace *ns, struct ns_refusal refusal);
 /* NULL: the directory sets nothing, except perhaps a goal. */
 struct policy *policy_at(const struct namespace *ns, const struct inode *dir);
 /* That of the directory, made if there is none. BUSY, NO_MEMORY. */
@@ -47,6 +57,11 @@ uint16_t policy_placement_at(struct namespace *ns, const struct inode *dir);
 
 /* ---- goals (arrival.c) --------------------------------------------------------------------- */
 void goal_set_due(struct namespace *ns, struct inode *dir, bool is_due);
+bool goal_is_due_above(const struct namespace *ns, const struct inode *dir); /* or there */
+/* Goes on with a search of all inodes. NULL: none of the next `looks` is due. */
+const struct inode *goal_find_due(struct namespace *ns, uint32_t looks);
+/* Over the files of a directory that is due. goal_set_due ends it by clearing its top. */
+struct ns_walk *goal_walk(struct namespace *ns);
 bool policy_leaves_encryption(const struct namespace *ns, const struct inode *inode,
                               const struct inode *from, const struct inode *to);
 
@@ -57,7 +72,7 @@ struct quota_growth {
     const struct inode *file; /* that grows, and may use its reservation; NULL: none */
 };
 /* May the directory and its ancestors grow by this much? Those that also contain `from`, the source
- * of a move (NULL: new data), are skipped. QUOTA; ns->refusal says why. */
+ * of a move (NULL: new data), are skipped. QUOTA; ns_refusal_text says why. */
 enum gfs_err quota_check(struct namespace *ns, const struct inode *dir, const struct inode *from,
                          const struct quota_growth *growth) GFS_MUST_CHECK;
 /* The nearest directory with a quota, from this one up; NULL: none. */

@@ -328,3 +328,8 @@ void rare_cancel(struct ns_rare_change *change, struct changes *changes)
     free(change->packed);
     *change = (struct ns_rare_change){0};
 }
+
+uint64_t rare_stored_bytes(const struct namespace *ns)
+{
+    return ns->rare.stored_bytes;
+}

@@ -45,5 +45,6 @@ void rare_drop(struct namespace *ns, struct inode *inode);
 struct inode *rare_next(const struct namespace *ns, uint32_t *inout_at);
 /* Sets file->retained, and counts it in the directories above all its names. */
 void rare_set_retained(struct namespace *ns, struct inode *file, bool is_retained);
+uint64_t rare_stored_bytes(const struct namespace *ns); /* of all records, packed */
 
 #endif

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "attrs.h"
 #include "entries.h"
 #include "link_table.h"
 #include "pending_table.h"
@@ -42,6 +43,60 @@ void record_put_super(const struct namespace *ns, struct changes *changes)
         record.rollback = &rollback;
     }
     record_put(changes, &key, 1, &record.base);
+}
+
+static void take_readers(struct ns_readers *readers, const uint64_t *ids, size_t count)
+{
+    readers->count = count < NS_READERS_MAX ? count : NS_READERS_MAX;
+    for (size_t i = 0; i < readers->count; i++) {
+        readers->ids[i] = ids[i];
+    }
+}
+
+static struct ns_rollback rollback_of(const Gfs__RollbackRecord *record)
+{
+    if (record == NULL || record->name.len > GFS_NAME_MAX_BYTES) {
+        return (struct ns_rollback){0};
+    }
+    struct ns_rollback rollback = {.id = record->id,
+                                   .dir = record->dir,
+                                   .snapshot = record->snapshot,
+                                   .undo = record->undo,
+                                   .is_standby = record->is_standby,
+                                   .is_forced = record->is_forced,
+                                   .name_bytes = (uint8_t)record->name.len};
+    if (record->name.len > 0) {
+        memcpy(rollback.name, record->name.data, record->name.len);
+    }
+    return rollback;
+}
+
+void record_load_super(struct namespace *ns, const Gfs__SuperRecord *super)
+{
+    memcpy(ns->cluster_id, super->cluster_id.data, GFS_UUID_BYTES);
+    ns->format = super->format;
+    ns->allowed_format = super->allowed_format;
+    take_readers(&ns->readers[2], super->readers, super->n_readers);
+    take_readers(&ns->readers[3], super->coding_readers, super->n_coding_readers);
+    take_readers(&ns->readers[4], super->readers_4, super->n_readers_4);
+    take_readers(&ns->readers[5], super->readers_5, super->n_readers_5);
+    ns->saved.rollback = rollback_of(super->rollback);
+    ns->inode_ids.next = super->next_inode;
+    ns->handle_ids.next = super->next_handle;
+}
+
+void record_load_origin(struct namespace *ns, const Gfs__OriginRecord *stored)
+{
+    ns->origin = (struct ns_origin){
+        .kind = (enum ns_origin_kind)stored->kind,
+        .as_of_ms = stored->as_of_ms,
+        .epoch = stored->epoch,
+        .keeps_unknown = stored->keeps_unknown,
+        .recovery = stored->recovery,
+        .is_unfinished = stored->is_unfinished,
+        .lost_from_ms = stored->lost_from_ms,
+        .lost_until_ms = stored->lost_until_ms,
+    };
 }
 
 void record_put_origin(const struct namespace *ns, struct changes *changes)
@@ -301,7 +356,75 @@ void record_put_history(const struct namespace *ns, struct changes *changes)
     uint8_t key[RECORD_NAME_KEY_BYTES];
     record_set_key(key, RECORD_KIND_PAST, 0);
     Gfs__HistoryRecord record = GFS__HISTORY_RECORD__INIT;
-    record.since_ms = (uint64_t)ns->history_ms;
+    record.since_ms = (uint64_t)ns->trash.history_ms;
     record.uptime_ms = (uint64_t)ns->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
+}
+
+void attrs_to_record(const struct namespace *ns, const struct inode *inode,
+                     Gfs__InodeRecord *record)
+{
+    const struct ns_owner *owner = &ns->owners[inode->owner];
+    record->mtime_ms = inode->mtime_ms;
+    record->ctime_ms = inode->ctime_ms;
+    record->atime_offset_ms = (int64_t)inode->atime_ms - (int64_t)inode->mtime_ms;
+    record->mtime_extra_ns = inode->mtime_extra_ns;
+    record->ctime_extra_ns = inode->ctime_extra_ns;
+    record->atime_extra_ns = inode->atime_extra_ns;
+    record->mode = inode->mode;
+    record->implied = inode->implied;
+    record->mtime_sets = inode->mtime_sets;
+    record->uid = owner->uid;
+    record->gid = owner->gid;
+    if (owner->acl != NULL) {
+        record->n_acl = owner->acl->count;
+        record->acl = owner->acl->entries;
+    }
+}
+
+static bool is_stored_format(uint32_t bits)
+{
+    return bits == NS_FORMAT_LINK || bits == NS_FORMAT_FIFO || bits == NS_FORMAT_SOCKET ||
+           bits == NS_FORMAT_CHAR || bits == NS_FORMAT_BLOCK;
+}
+
+static bool is_time(int64_t time_ms, uint32_t extra_ns)
+{
+    return time_ms >= -NS_TIME_MAX_MS && time_ms <= NS_TIME_MAX_MS && extra_ns < NS_NS_PER_MS;
+}
+
+bool attrs_record_is_sane(const Gfs__InodeRecord *record)
+{
+    uint32_t bits = record->mode & ~NS_MODE_MASK;
+    int64_t atime_ms = 0;
+    return (bits == 0 || (record->type != INODE_DIR && is_stored_format(bits))) &&
+           is_time(record->mtime_ms, record->mtime_extra_ns) &&
+           is_time(record->ctime_ms, record->ctime_extra_ns) &&
+           !__builtin_add_overflow(record->mtime_ms, record->atime_offset_ms, &atime_ms) &&
+           is_time(atime_ms, record->atime_extra_ns);
+}
+
+void attrs_from_record(struct inode *inode, const Gfs__InodeRecord *record)
+{
+    inode->mode = record->mode;
+    inode->implied = inode->is_dir && record->implied;
+    inode->mtime_sets = record->mtime_sets;
+    inode->mtime_ms = record->mtime_ms;
+    inode->ctime_ms = record->ctime_ms;
+    inode->atime_ms = record->mtime_ms + record->atime_offset_ms;
+    inode->mtime_extra_ns = record->mtime_extra_ns;
+    inode->ctime_extra_ns = record->ctime_extra_ns;
+    inode->atime_extra_ns = record->atime_extra_ns;
+}
+
+void attrs_copy(struct namespace *ns, struct inode *copy, const struct inode *from)
+{
+    Gfs__InodeRecord record = GFS__INODE_RECORD__INIT;
+    attrs_to_record(ns, from, &record);
+    attrs_from_record(copy, &record);
+    ns_set_owner(ns, copy, from->owner);
+    copy->goal = from->goal;
+    copy->goal_is_set = from->goal_is_set;
+    copy->encrypted = from->encrypted;
+    copy->chunk_shift = from->chunk_shift;
 }

@@ -24,6 +24,9 @@
 
 void record_put_super(const struct namespace *ns, struct changes *changes);
 void record_put_origin(const struct namespace *ns, struct changes *changes);
+/* REQUIRES: the caller has validated the record. */
+void record_load_super(struct namespace *ns, const Gfs__SuperRecord *super);
+void record_load_origin(struct namespace *ns, const Gfs__OriginRecord *stored);
 void record_put_chunk(const struct namespace *ns, const struct chunk *chunk,
                       struct changes *changes);
 void record_delete_chunk(const struct chunk *chunk, struct changes *changes);
@@ -61,7 +64,7 @@ void record_put_history(const struct namespace *ns, struct changes *changes);
 void record_put_past(const struct past *past, struct changes *changes);
 void record_delete_past(const struct past *past, struct changes *changes);
 
-/* ---- attrs_record.c: the attributes that every inode has ---- */
+/* ---- the attributes that every inode has ---- */
 /* The record borrows the ACL. */
 void attrs_to_record(const struct namespace *ns, const struct inode *inode,
                      Gfs__InodeRecord *record);

@@ -1,5 +1,6 @@
 #include "saved_table.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "entries.h"
@@ -290,4 +291,60 @@ bool ns_rollback_overlaps(const struct namespace *ns, const struct inode *inode)
     return ns_rollback(ns) != NULL && inode != NULL &&
            (ns_rollback_covers(ns, inode->id) ||
             ns_is_below(ns, inode_find(ns, ns->saved.rollback.dir), inode->id));
+}
+
+/* ---- views ---- */
+
+enum gfs_err view_new(struct namespace *ns, const struct inode *source, uint64_t id,
+                      struct path_name name, struct inode **ret_view)
+{
+    struct slab *names = &ns->names[entries_name_class(name.len_bytes)];
+    if (ns_reserve_slots(ns, 1) != GFS_OK || slab_reserve(names, 1) != GFS_OK) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    uint32_t ref = slab_alloc(&ns->inodes);
+    struct inode *view = slab_at(&ns->inodes, ref);
+    *view = *source;
+    view->id = id & NS_ID_MAX;
+    view->id_next = (uint32_t)(id >> GFS_SNAPSHOTS_SHIFT);
+    view->is_view = 1;
+    view->saved = view->has_links = view->held = view->goal_due = view->retention_due = 0;
+    view->dentry = slab_alloc(&ns->dentries);
+    if (view->is_dir) {
+        view->length_bytes = slab_alloc(&ns->uses);
+        view->first = view->count = 0;
+        view->has_policy = 1; /* today's, if there is one */
+    }
+    struct dentry *dentry = inode_dentry(ns, view);
+    dentry->inode = ref;
+    dentry->left = inode_ref(ns, source);
+    dentry->right = ns->saved.views;
+    dentry->name = slab_alloc(names);
+    dentry->name_bytes = name.len_bytes;
+    memcpy(slab_at(names, dentry->name), name.data, name.len_bytes);
+    ns->saved.views = ref;
+    *ret_view = view;
+    return GFS_OK;
+}
+
+uint32_t ns_views_mark(const struct namespace *ns)
+{
+    return ns->saved.views;
+}
+
+void ns_views_release(struct namespace *ns, uint32_t mark)
+{
+    while (ns->saved.views != mark) {
+        uint32_t ref = ns->saved.views;
+        const struct inode *view = slab_at(&ns->inodes, ref);
+        const struct dentry *dentry = inode_dentry(ns, view);
+        assert(view->is_view);
+        ns->saved.views = dentry->right;
+        if (view->is_dir) {
+            slab_free(&ns->uses, (uint32_t)view->length_bytes);
+        }
+        slab_free(&ns->names[entries_name_class(dentry->name_bytes)], dentry->name);
+        slab_free(&ns->dentries, view->dentry);
+        slab_free(&ns->inodes, ref);
+    }
 }

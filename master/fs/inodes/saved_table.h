@@ -103,4 +103,8 @@ static inline bool saved_is_in_use(const struct namespace *ns)
 bool saved_may_change(const struct namespace *ns, const struct inode *inode);
 bool saved_may_change_name(const struct namespace *ns, const struct dentry *dentry);
 
+/* A temporary inode that borrows from `source`, until ns_views_release. NO_MEMORY. */
+enum gfs_err view_new(struct namespace *ns, const struct inode *source, uint64_t id,
+                      struct path_name name, struct inode **ret_view) GFS_MUST_CHECK;
+
 #endif

@@ -20,7 +20,7 @@ static bool is_in_force(const struct namespace *ns, const Gfs__RetentionRecord *
                         int64_t now_ms)
 {
     return record != NULL && record->mode != GFS_RETENTION_NONE &&
-           (now_ms < record->until_ms || ns->uptime_ms < (int64_t)record->end_uptime_ms);
+           (now_ms < record->until_ms || ns_uptime_ms(ns) < (int64_t)record->end_uptime_ms);
 }
 
 enum gfs_err ns_retention_check(const struct namespace *ns, const struct inode *inode,
@@ -62,7 +62,7 @@ bool ns_retention_in_grace(const struct namespace *ns, const struct inode *file)
 {
     const Gfs__RetentionRecord *record = rare_of(ns, file)->retention;
     return record != NULL && record->has_grace && !record->legal_hold &&
-           ns->uptime_ms < (int64_t)record->since_uptime_ms + GRACE_MS;
+           ns_uptime_ms(ns) < (int64_t)record->since_uptime_ms + GRACE_MS;
 }
 
 bool ns_retention_binds_standby(const struct namespace *ns, const struct inode *file,
@@ -75,12 +75,12 @@ bool ns_retention_binds_standby(const struct namespace *ns, const struct inode *
 
 bool ns_retention_is_used(const struct namespace *ns)
 {
-    return ns->retention.records > 0;
+    return retention_state(ns)->records > 0;
 }
 
 bool ns_retention_may_have_default_below(const struct namespace *ns, const struct inode *dir)
 {
-    const struct ns_retentions *state = &ns->retention;
+    const struct ns_retentions *state = retention_state(ns);
     if (!dir->is_dir || dir_use_at(ns, dir)->directories == 0) {
         return false;
     }
@@ -220,10 +220,10 @@ static int64_t larger(int64_t a, int64_t b)
 static void extend(const struct namespace *ns, Gfs__RetentionRecord *record, int64_t until_ms,
                    int64_t now_ms)
 {
-    int64_t end_uptime_ms = ns->uptime_ms + larger(until_ms - now_ms, 0);
+    int64_t end_uptime_ms = ns_uptime_ms(ns) + larger(until_ms - now_ms, 0);
     record->until_ms = larger(record->until_ms, until_ms);
     record->end_uptime_ms = (uint64_t)larger((int64_t)record->end_uptime_ms, end_uptime_ms);
-    record->since_uptime_ms = (uint64_t)ns->uptime_ms;
+    record->since_uptime_ms = (uint64_t)ns_uptime_ms(ns);
     record->has_grace = false;
 }
 

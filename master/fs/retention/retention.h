@@ -4,7 +4,7 @@
  *
  *   written or moved below a default --> due --closed--> retained --both clocks pass--> expired
  *
- * A retention ends when the wall clock has reached its date and the cluster's uptime (uptime.h) has
+ * A retention ends when the wall clock has reached its date and the cluster's uptime (super.h) has
  * grown by its whole period, so no wrong clock shortens it.
  *
  * Invariants: `inode->retained` is set on every protected file, and is cleared some time after its

@@ -16,19 +16,20 @@ static void expire_file(struct namespace *ns, struct inode *file, int64_t now_ms
         rare_set_retained(ns, file, false);
     } else if (!record->legal_hold) {
         uint64_t end_ms = record->end_uptime_ms;
-        if (end_ms <= (uint64_t)ns->uptime_ms) {
-            end_ms = (uint64_t)ns->uptime_ms +
+        if (end_ms <= (uint64_t)ns_uptime_ms(ns)) {
+            end_ms = (uint64_t)ns_uptime_ms(ns) +
                      min_u64((uint64_t)(record->until_ms - now_ms), WALL_CHECK_MS);
         }
-        ns->retention.expire_uptime_ms = min_u64(ns->retention.expire_uptime_ms, end_ms);
+        retention_state(ns)->expire_uptime_ms =
+            min_u64(retention_state(ns)->expire_uptime_ms, end_ms);
     }
 }
 
 void ns_retention_expire(struct namespace *ns, int64_t now_ms)
 {
-    struct ns_retentions *state = &ns->retention;
+    struct ns_retentions *state = retention_state(ns);
     if (state->expire_at == 0) {
-        if (state->records == 0 || (uint64_t)ns->uptime_ms < state->expire_uptime_ms) {
+        if (state->records == 0 || (uint64_t)ns_uptime_ms(ns) < state->expire_uptime_ms) {
             return;
         }
         state->expire_uptime_ms = UINT64_MAX;
@@ -46,15 +47,15 @@ void ns_retention_expire(struct namespace *ns, int64_t now_ms)
 
 bool ns_retention_is_any_due(const struct namespace *ns)
 {
-    return ns->retention.due > 0;
+    return retention_state(ns)->due > 0;
 }
 
 struct inode *ns_retention_next_due(struct namespace *ns, uint32_t *inout_look)
 {
-    struct ns_retentions *state = &ns->retention;
+    struct ns_retentions *state = retention_state(ns);
     while (state->due > 0 && *inout_look > 0) {
         --*inout_look;
-        state->due_at = slab_next_used(&ns->inodes, state->due_at + 1);
+        state->due_at = inode_next_ref(ns, state->due_at + 1);
         struct inode *inode = inode_at(ns, state->due_at);
         if (inode == NULL || inode->retention_due) {
             return inode;

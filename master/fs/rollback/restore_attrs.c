@@ -119,7 +119,7 @@ bool restore_admits_more(const struct namespace *ns, const struct inode *source,
                          const struct inode *dir)
 {
     const struct ns_bytes acl = setting(ns, dir, BUCKET_ACL_XATTR);
-    return ns->owners[dir->owner].uid != ns->owners[source->owner].uid ||
+    return inode_owner(ns, dir)->uid != inode_owner(ns, source)->uid ||
            ns_admits_more(ns, dir, source, RESTORE_READING) ||
            shares_more(setting(ns, source, SHARING_XATTR), setting(ns, dir, SHARING_XATTR)) ||
            (!are_equal(acl, bytes_of(OBJECT_PRIVATE_ACL)) &&
@@ -281,7 +281,7 @@ static void keep_closed(const struct restore *restore, struct wanted *wanted,
     const struct namespace *ns = restore->ns;
     wanted->mode = ns_narrow_mode(ns, dir, restore->source);
     wanted->owner = dir->owner;
-    if (ns->owners[dir->owner].uid != ns->owners[restore->source->owner].uid &&
+    if (inode_owner(ns, dir)->uid != inode_owner(ns, restore->source)->uid &&
         ns_admits_more(ns, NULL, restore->source, RESTORE_READING)) {
         wanted->mode &= ~077U;
         wanted->owner = 0; /* root, because neither owner may see all of it */
@@ -316,7 +316,9 @@ static enum gfs_err apply(const struct restore *restore, const struct wanted *wa
     ns_set_owner(ns, inode, wanted->owner);
     record_put_inode(ns, inode, changes);
     rare_apply(ns, inode, &rare, changes);
-    ns->bucket_changes += is_visible && is_bucket(ns, inode);
+    if (is_visible && is_bucket(ns, inode)) {
+        ns_note_bucket_change(ns);
+    }
     return GFS_OK;
 }
 

@@ -44,7 +44,7 @@ enum gfs_err restore_create(const struct restore *restore, struct inode *dir, st
     if (err != GFS_OK) {
         return err;
     }
-    uint64_t id = keeps_id ? restore->id : ns_take_id(ns, &ns->inode_ids, changes);
+    uint64_t id = keeps_id ? restore->id : ns_new_inode_id(ns, changes);
     struct inode *inode = ns_add_inode(ns, id, restore->source->is_dir);
     attrs_copy(ns, inode, restore->source);
     /* The counter of a freed file is lost, so it leaps, and in each rollback to another value. */
@@ -76,7 +76,7 @@ static enum gfs_err restore_segment(const struct restore *restore, struct inode 
     enum gfs_err err = GFS_OK;
     for (uint32_t i = end; err == GFS_OK && i-- > first;) {
         uint32_t ref = inode_chunk_ref(ns, restore->source, i);
-        struct chunk *wanted = chunkmap_at(&ns->chunkmap, ref);
+        struct chunk *wanted = chunkmap_at(ns_chunkmap(ns), ref);
         if (ref == inode_chunk_held(ns, file, i)) {
             continue;
         }
@@ -89,7 +89,7 @@ static enum gfs_err restore_segment(const struct restore *restore, struct inode 
             is_changed = true;
         }
         if (err == GFS_OK && wanted != NULL) {
-            chunkmap_hold(&ns->chunkmap, wanted, inode_ref(ns, file));
+            chunkmap_hold(ns_chunkmap(ns), wanted, inode_ref(ns, file));
             inode_chunk_set(ns, file, i, ref);
             (void)ns_chunk_adopt(ns, file, wanted); /* so today's policies place it */
             record_put_chunk(ns, wanted, restore->changes);

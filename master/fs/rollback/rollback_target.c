@@ -76,8 +76,8 @@ enum gfs_err rollback_record(struct namespace *ns, struct ns_rollback *inout_tar
     enum gfs_err err = changes_reserve(changes, 2 * (size_t)RECORD_SUPER_MAX_BYTES);
     if (err == GFS_OK) {
         assert((inout_target->dir != 0) != (ns_rollback(ns) != NULL));
-        inout_target->id = inout_target->dir != 0 ? ns_take_id(ns, &ns->inode_ids, changes) : 0;
-        ns->saved.rollback = *inout_target;
+        inout_target->id = inout_target->dir != 0 ? ns_new_inode_id(ns, changes) : 0;
+        snapshot_state(ns)->rollback = *inout_target;
         record_put_super(ns, changes);
     }
     return err;

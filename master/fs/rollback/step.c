@@ -56,9 +56,10 @@ static bool was_removed_here(const struct step *step, const struct inode *inode)
             top = dentry_above(ns, top);
         }
         if (!top->kept) {
-            return top->inode != ns->root || ns_is_below(ns, inode, step->job->target.dir);
+            return dentry_inode(ns, top) != ns_root(ns) ||
+                   ns_is_below(ns, inode, step->job->target.dir);
         }
-        inode = inode_find(ns, ((const struct past *)slab_at(&ns->past.slab, top->past))->parent);
+        inode = inode_find(ns, dentry_past(ns, top)->parent);
     }
     return false;
 }

@@ -112,12 +112,12 @@ enum gfs_err history_take(struct namespace *ns, const struct inode *dir, struct 
     record.name = (ProtobufCBinaryData){name.len_bytes, (uint8_t *)name.data};
     record.number = free_number(ns, numbers);
     record.time_ms = now_ms;
-    record.uptime_ms = (uint64_t)ns->uptime_ms;
+    record.uptime_ms = (uint64_t)ns_uptime_ms(ns);
     record.periods = periods;
     Gfs__RareRecord rare = GFS__RARE_RECORD__INIT;
     rare.snapshot = &record;
     /* The snapshot comes last, after its entry among the numbers, which means nothing alone. */
-    uint64_t id = ns->inode_ids.next + 1;
+    uint64_t id = ns_inode_next(ns) + 1;
     const struct saved_new args = {.parent = history,
                                    .name = SAVED_KEY(NS_ID_MAX - id),
                                    .is_dir = true,
@@ -208,7 +208,7 @@ static enum gfs_err merge_step(struct namespace *ns, struct inode *removal, int6
 {
     struct inode *snapshot = inode_find(ns, saved_key_of(ns, removal));
     if (snapshot == NULL || !snapshot->saved || snapshot->has_rare ||
-        !ns_is_below(ns, snapshot, inode_at(ns, ns->saved.top)->id)) {
+        !ns_is_below(ns, snapshot, inode_at(ns, snapshot_state(ns)->top)->id)) {
         return history_discard(ns, removal, now_ms, changes);
     }
     struct inode *history = inode_parent(ns, snapshot);

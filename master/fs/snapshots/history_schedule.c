@@ -13,11 +13,11 @@ static uint64_t schedule_of(const struct policy *policy)
 
 struct inode *history_next_scheduled(const struct namespace *ns, uint64_t *inout_at)
 {
-    const struct inode *last = ns->saved.schedules > 0 ? inode_find(ns, *inout_at) : NULL;
+    const struct inode *last = snapshot_state(ns)->schedules > 0 ? inode_find(ns, *inout_at) : NULL;
     const struct policy *policy = last != NULL ? policy_at(ns, last) : NULL;
-    policy = policy != NULL ? policy->hh.next : ns->policies;
+    policy = policy != NULL ? policy->hh.next : policy_first(ns);
     for (uint32_t i = 0; i < POLICIES_SLICE; i++, policy = policy->hh.next) {
-        if (policy == NULL || ns->saved.schedules == 0) {
+        if (policy == NULL || snapshot_state(ns)->schedules == 0) {
             *inout_at = 0;
             break;
         }
@@ -45,7 +45,7 @@ uint32_t history_due(const struct namespace *ns, const struct inode *dir)
         while (last < count && (records[last]->periods >> period & 1) == 0) {
             last++;
         }
-        if (last == count || (uint64_t)ns->uptime_ms + slack_ms >=
+        if (last == count || (uint64_t)ns_uptime_ms(ns) + slack_ms >=
                                  records[last]->uptime_ms + schedule_period_ms(period)) {
             due |= 1U << period;
         }

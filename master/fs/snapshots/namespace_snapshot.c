@@ -91,14 +91,14 @@ static enum gfs_err snapshot_share(struct namespace *ns, struct inode *copy,
     end = end < inode_chunk_count(from) ? end : inode_chunk_count(from);
     enum gfs_err err = GFS_OK;
     for (uint32_t i = first; err == GFS_OK && i < end; i++) {
-        struct chunk *chunk = chunkmap_at(&ns->chunkmap, inode_chunk_ref(ns, from, i));
+        struct chunk *chunk = chunkmap_at(ns_chunkmap(ns), inode_chunk_ref(ns, from, i));
         if (chunk == NULL) {
             continue;
         }
         err = chunk->references < CHUNK_REFERENCES_MAX ? inode_chunks_reserve(ns, copy, i)
                                                        : GFS_ERR_TOO_LARGE;
         if (err == GFS_OK) {
-            chunkmap_hold(&ns->chunkmap, chunk, inode_ref(ns, copy));
+            chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, copy));
             inode_chunk_set(ns, copy, i, inode_chunk_ref(ns, from, i));
             record_put_chunk(ns, chunk, changes);
         }
@@ -169,7 +169,7 @@ enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
     struct ns_rare_change rare = {0};
     enum gfs_err err = ns_reserve_inodes(ns, 1);
     if (err == GFS_OK && has_links) {
-        err = snapshot_links_reserve(&snapshot->links, ns->options.seed);
+        err = snapshot_links_reserve(&snapshot->links, ns_options(ns)->seed);
     }
     if (err == GFS_OK && into != NULL) {
         err = entries_reserve(ns, name.len_bytes, 1);
@@ -186,7 +186,7 @@ enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
     if (err != GFS_OK) {
         return err;
     }
-    struct inode *copy = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), from->is_dir);
+    struct inode *copy = ns_add_inode(ns, ns_new_inode_id(ns, changes), from->is_dir);
     attrs_copy(ns, copy, from);
     ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
     ns_set_since(ns, copy, now_ms);
@@ -435,7 +435,7 @@ static enum ns_visit snapshot_visit(void *arg, struct inode *from)
         return NS_VISIT_OVER;
     }
     struct inode *into = is_top ? NULL : snapshot_dir(slice, inode_at(slice->ns, entry->parent));
-    if (slice->err != GFS_OK || slice->ns->rare.stored_bytes >= slice->rare_end_bytes) {
+    if (slice->err != GFS_OK || rare_stored_bytes(slice->ns) >= slice->rare_end_bytes) {
         return NS_VISIT_STOP;
     }
     struct inode *copy = NULL;
@@ -478,7 +478,7 @@ enum gfs_err ns_snapshot_run(struct namespace *ns, struct ns_snapshot *snapshot,
         .snapshot = snapshot,
         .changes = changes,
         .now_ms = now_ms,
-        .rare_end_bytes = ns->rare.stored_bytes + SNAPSHOT_RARE_BYTES,
+        .rare_end_bytes = rare_stored_bytes(ns) + SNAPSHOT_RARE_BYTES,
         .chunks_left = SNAPSHOT_PART_CHUNKS + max * SNAPSHOT_INODE_CHUNKS,
     };
     enum gfs_err err = ns_walk_run(ns, &snapshot->walk, max, snapshot_visit, &slice, ret_more);
@@ -526,7 +526,7 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
 {
     struct inode *copy = snapshot->copy != 0 ? inode_find(ns, snapshot->copy) : NULL;
     if (copy != NULL) {
-        ns_list_append(ns, &ns->trash, copy);
+        ns_begin_freeing(ns, copy);
     }
     snapshot->copy = 0;
     HASH_FREE_ALL(snapshot->later);
@@ -538,28 +538,13 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
 }
 
 /* ---- copy on write -------------------------------------------------------------------------- */
-enum gfs_err ns_take_handle(struct namespace *ns, struct changes *changes, uint64_t *ret_handle)
-{
-    if (ns->handle_ids.limit == 0) {
-        return GFS_ERR_STARTING;
-    }
-    if (ns->handle_ids.limit > NS_HANDLE_MAX) {
-        return GFS_ERR_BUSY;
-    }
-    enum gfs_err err = changes_reserve(changes, RECORD_SUPER_MAX_BYTES);
-    if (err == GFS_OK) {
-        *ret_handle = ns_take_id(ns, &ns->handle_ids, changes);
-    }
-    return err;
-}
-
 enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_t index,
                               uint64_t handle, int64_t now_ms, struct changes *changes,
                               struct chunk **ret_chunk)
 {
     struct chunk *old = ns_chunk_at(ns, inode, index);
-    if (old == NULL || (old->references < 2 && chunk_has_replicas(&ns->chunkmap, old)) ||
-        handle >= ns->handle_ids.next || chunkmap_find(&ns->chunkmap, handle) != NULL) {
+    if (old == NULL || (old->references < 2 && chunk_has_replicas(ns_chunkmap(ns), old)) ||
+        handle >= ns_handle_next(ns) || chunkmap_find(ns_chunkmap(ns), handle) != NULL) {
         return GFS_ERR_INVAL;
     }
     if (ns_limit_check(ns, LIMIT_CHUNKS, 1) != GFS_OK) {
@@ -569,10 +554,10 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
         changes_reserve(changes, 2 * RECORD_CHUNK_MAX_BYTES + RECORD_INODE_MAX_BYTES +
                                      RECORD_SEGMENT_MAX_BYTES);
     if (err == GFS_OK) {
-        err = chunkmap_reserve(&ns->chunkmap);
+        err = chunkmap_reserve(ns_chunkmap(ns));
     }
     if (err == GFS_OK) {
-        err = chunkmap_reserve_family(&ns->chunkmap);
+        err = chunkmap_reserve_family(ns_chunkmap(ns));
     }
     if (err == GFS_OK) {
         err = inode_chunks_reserve(ns, inode, index);
@@ -582,7 +567,7 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
     }
     struct chunk was = *old;
     struct chunk *chunk = ns_add_chunk(ns, inode, index, handle);
-    chunkmap_set_family(&ns->chunkmap, chunk, chunk_family(&ns->chunkmap, old));
+    chunkmap_set_family(ns_chunkmap(ns), chunk, chunk_family(ns_chunkmap(ns), old));
     stripes_share(ns, chunk, old);
     ns_let_go_chunk(ns, inode, old, now_ms, changes);
     inode_chunk_set_length(ns, chunk, was.length_bytes);

@@ -73,7 +73,7 @@ static enum gfs_err reserve(struct namespace *ns, const struct ns_share *share,
     }
     enum gfs_err err = changes_reserve(changes, ns_cut_room_bytes(count) + RECORD_INODE_MAX_BYTES);
     if (err == GFS_OK) {
-        err = slab_reserve(&ns->segments, count / NS_SEGMENT + 3);
+        err = inode_segments_reserve(ns, count / NS_SEGMENT + 3);
     }
     if (err == GFS_OK && ns_chunk_at(ns, share->from, last) != NULL) {
         err = inode_chunks_reserve(ns, share->to, last);
@@ -88,7 +88,7 @@ static void share_chunks(struct namespace *ns, const struct ns_share *share,
     for (uint32_t i = first_index(share); i < end_index(share); i++) {
         struct chunk *chunk = ns_chunk_at(ns, share->from, i);
         if (chunk != NULL) {
-            chunkmap_hold(&ns->chunkmap, chunk, inode_ref(ns, share->to));
+            chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, share->to));
             inode_chunk_set(ns, share->to, i, inode_chunk_ref(ns, share->from, i));
             record_put_chunk(ns, chunk, changes);
             is_changed = is_changed || i > 0; /* chunk 0 is in the inode's record */

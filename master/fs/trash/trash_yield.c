@@ -31,7 +31,7 @@ static uint64_t amount_of(const struct namespace *ns, enum limit limit, const st
     case LIMIT_OWNERS:
         return inode->owner != 0;
     case LIMIT_ACLS:
-        return ns->owners[inode->owner].acl != NULL;
+        return inode_owner(ns, inode)->acl != NULL;
     case LIMIT_POLICIES:
         return inode->has_policy;
     default:
@@ -66,7 +66,7 @@ static enum ns_visit visit(void *arg, struct inode *inode)
     }
     bool is_counting = yield->free_target == 0;
     if (is_owner_limit(yield->limit)) { /* an owner is freed with the last of its inodes */
-        uint32_t all = pass->ns->owners[inode->owner].inode_count;
+        uint32_t all = inode_owner(pass->ns, inode)->inode_count;
         uint32_t *seen = &yield->owner_inodes[inode->owner];
         amount = is_counting ? ++*seen == all : *seen >= all;
     }
@@ -80,7 +80,8 @@ static enum ns_visit visit(void *arg, struct inode *inode)
 
 static struct past *next_entry(const struct namespace *ns, const struct ns_yield *yield)
 {
-    return past_behind(&ns->past, &(struct past_place){yield->place.seq, yield->place.ref});
+    return past_behind(&trash_state(ns)->past,
+                       &(struct past_place){yield->place.seq, yield->place.ref});
 }
 
 /* Visits what the entry holds, until pass->found. False: the next slice goes on with it. */
@@ -109,7 +110,7 @@ static bool visit_entry(struct pass *pass, const struct past *past)
     if (yield->limit == LIMIT_METADATA_MEMORY && yield->free_target == 0) {
         yield->held += sizeof(*past) + past->text_bytes + past->by_bytes;
     }
-    struct past_place place = past_place_of(&pass->ns->past, past);
+    struct past_place place = past_place_of(&trash_state(pass->ns)->past, past);
     yield->place = (struct ns_trash_place){place.seq, place.ref};
     return true;
 }
@@ -135,7 +136,7 @@ static bool count(struct pass *pass)
 {
     struct ns_yield *yield = pass->yield;
     struct limit_use use = ns_limit_use(pass->ns, yield->limit);
-    if (yield->is_counted && llabs(pass->ns->uptime_ms - yield->counted_ms) >= COUNT_VALID_MS) {
+    if (yield->is_counted && llabs(ns_uptime_ms(pass->ns) - yield->counted_ms) >= COUNT_VALID_MS) {
         uint64_t wanted = yield->wanted;
         ns_yield_release(yield);
         yield->wanted = wanted;
@@ -157,7 +158,7 @@ static bool count(struct pass *pass)
     }
     if (!yield->is_counted) {
         yield->is_counted = true;
-        yield->counted_ms = pass->ns->uptime_ms;
+        yield->counted_ms = ns_uptime_ms(pass->ns);
     }
     return true;
 }
@@ -185,7 +186,7 @@ static bool evict(struct pass *pass, int64_t now_ms, struct changes *changes)
     struct namespace *ns = pass->ns;
     struct ns_yield *yield = pass->yield;
     while (free_with(ns_limit_use(ns, yield->limit), 0) < yield->free_target) {
-        if (ns->trash.first != 0 || pass->look == 0) {
+        if (trash_state(ns)->freeing.first != 0 || pass->look == 0) {
             return false;
         }
         struct past *past = next_entry(ns, yield);
@@ -208,7 +209,7 @@ bool ns_yield_is_due(const struct namespace *ns, const struct ns_yield *yield)
     if (yield->free_target > 0 || yield->wanted > 0) {
         return true;
     }
-    if (ns->past.slab.used_count == 0 && ns->trash.first == 0) {
+    if (trash_state(ns)->past.slab.used_count == 0 && trash_state(ns)->freeing.first == 0) {
         return false;
     }
     struct limit_use use = ns_limit_use(ns, yield->limit);
@@ -219,10 +220,10 @@ bool ns_yield_run(struct namespace *ns, struct ns_yield *yield, bool may_evict, 
                   int64_t now_ms, struct changes *changes)
 {
     struct pass pass = {.ns = ns, .yield = yield, .look = look};
-    if (ns->trash.first != 0) {
+    if (trash_state(ns)->freeing.first != 0) {
         (void)ns_reap(ns, look, now_ms, changes);
     }
-    if (ns->trash.first != 0) {
+    if (trash_state(ns)->freeing.first != 0) {
         return !changes_empty(changes);
     }
     if (yield->free_target == 0) {
@@ -230,7 +231,7 @@ bool ns_yield_run(struct namespace *ns, struct ns_yield *yield, bool may_evict, 
             return pass.look < look;
         }
         /* In the grace period an evicted file stays, because some session may have it open. */
-        if (may_evict && !ns->holds_all) {
+        if (may_evict && !ns_holds_all(ns)) {
             decide(ns, yield);
         }
     }
@@ -250,7 +251,7 @@ bool ns_yield_ask(struct namespace *ns, struct ns_yield *yield, uint64_t more)
     struct pass pass = {.ns = ns, .yield = yield, .look = ASK_LOOK};
     uint64_t before = yield->wanted;
     yield->wanted = max_u64(before, more);
-    if (ns->trash.first != 0 || yield->free_target > 0 || !count(&pass) ||
+    if (trash_state(ns)->freeing.first != 0 || yield->free_target > 0 || !count(&pass) ||
         free_with(ns_limit_use(ns, yield->limit), yield->held) >= more) {
         return true;
     }
@@ -272,7 +273,7 @@ enum gfs_err ns_yield_link(struct namespace *ns, const struct inode *file, int64
         if (dentry_inode(ns, top)->trash) {
             return GFS_ERR_BUSY;
         }
-        struct past *past = top->kept ? slab_at(&ns->past.slab, top->past) : NULL;
+        struct past *past = top->kept ? dentry_past(ns, top) : NULL;
         if (past != NULL && (oldest == NULL || past->seq < oldest->seq)) {
             oldest = past;
         }

@@ -13,7 +13,7 @@
 
 bool ns_owns(const struct namespace *ns, const struct ns_user *user, const struct inode *inode)
 {
-    return user->ids == NULL || ns->owners[inode->owner].uid == auth_uid(user->ids) ||
+    return user->ids == NULL || inode_owner(ns, inode)->uid == auth_uid(user->ids) ||
            auth_is_root(user->ids);
 }
 
@@ -89,14 +89,14 @@ const char *ns_deciding_permission(const struct namespace *ns, const struct ns_u
                                         [CLASS_GROUP] = "its group",
                                         [CLASS_OWNER] = "its owner"};
     return ns_is_privileged(user) ? "an administrator"
-                                  : NAMES[class_of(&ns->owners[inode->owner], user->ids)];
+                                  : NAMES[class_of(inode_owner(ns, inode), user->ids)];
 }
 
 /* Checks this inode only. */
 static bool mode_allows(const struct namespace *ns, const struct ns_user *user,
                         const struct inode *inode, unsigned rights)
 {
-    return ns_permissions_allow(&ns->owners[inode->owner], inode->mode, user, rights);
+    return ns_permissions_allow(inode_owner(ns, inode), inode->mode, user, rights);
 }
 
 /* The top of a snapshot has the permissions of then and those of today, or none if it is private.
@@ -428,7 +428,7 @@ void ns_new_owner(const struct namespace *ns, const struct ns_user *user,
         *inout_gid = auth_first_gid(user->ids);
     }
     if (ns_resolved_has_name(at) && (at->dir->mode & NS_MODE_SETGID) != 0) {
-        *inout_gid = ns->owners[at->dir->owner].gid;
+        *inout_gid = inode_owner(ns, at->dir)->gid;
     }
 }
 
@@ -449,7 +449,7 @@ struct id_list {
 
 static struct permissions permissions_of(const struct namespace *ns, const struct inode *inode)
 {
-    return inode != NULL ? (struct permissions){ns->owners[inode->owner], inode->mode}
+    return inode != NULL ? (struct permissions){*inode_owner(ns, inode), inode->mode}
                          : (struct permissions){.mode = NS_MODE_MASK};
 }
 

@@ -8,14 +8,6 @@
 
 /* ---- files that come below a higher goal --------------------------------------------------- */
 
-static bool is_below_due(const struct namespace *ns, const struct inode *dir)
-{
-    while (ns->goals.due > 0 && dir != NULL && !dir->goal_due) {
-        dir = inode_parent(ns, dir);
-    }
-    return dir != NULL && dir->goal_due;
-}
-
 static bool raise_goal(struct inode *file, uint32_t goal)
 {
     if (ns_file_format(file) != NS_FORMAT_REGULAR || file->goal >= goal) {
@@ -57,7 +49,7 @@ static void goal_note_name(struct namespace *ns, struct inode *inode, const stru
     }
     /* A goal that was lowered on purpose stays, unless the new directory asks for more. */
     uint32_t goal = from != NULL && from != to ? policy_goal(ns, to) : 0;
-    if (goal != 0 && (goal > policy_goal(ns, from) || is_below_due(ns, from))) {
+    if (goal != 0 && (goal > policy_goal(ns, from) || goal_is_due_above(ns, from))) {
         goal_note_arrival(ns, inode, to);
     }
     if (there != NULL && ns_file_format(there) == NS_FORMAT_REGULAR &&
@@ -91,17 +83,11 @@ static enum ns_visit sweep_visit(void *arg, struct inode *inode)
 
 void ns_goal_sweep(struct namespace *ns, struct changes *changes)
 {
-    struct ns_walk *walk = &ns->goals.walk;
-    for (uint32_t i = 0; i < SWEEP_LOOKS && ns->goals.due > 0 && walk->top == 0; i++) {
-        ns->goals.at = slab_next_used(&ns->inodes, ns->goals.at + 1);
-        const struct inode *inode = inode_at(ns, ns->goals.at);
-        if (inode == NULL) {
-            return;
-        }
-        if (inode->goal_due && !ns_is_removed(ns, inode)) {
-            ns_walk_release(walk);
-            ns_walk_init(walk, inode->id);
-        }
+    struct ns_walk *walk = goal_walk(ns);
+    const struct inode *due = walk->top == 0 ? goal_find_due(ns, SWEEP_LOOKS) : NULL;
+    if (due != NULL) {
+        ns_walk_release(walk);
+        ns_walk_init(walk, due->id);
     }
     if (walk->top == 0 ||
         changes_reserve(changes, (SWEEP_SLICE + 1) * (size_t)RECORD_INODE_MAX_BYTES) != GFS_OK) {

@@ -53,7 +53,7 @@ static bool has_dentry(const struct namespace *ns, const struct auth_ids *ids,
     }
     const struct inode *highest = dentry_inode(ns, dentry);
     if (dentry->kept) {
-        const struct past *past = slab_at(&ns->past.slab, dentry->past);
+        const struct past *past = dentry_past(ns, dentry);
         return ns_confine_has_path(ids, past->text, past->text_bytes);
     }
     return highest == top || (highest->anonymous && dentry->since_ms == ns_confine_scope(ids));

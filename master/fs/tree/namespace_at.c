@@ -17,12 +17,12 @@
 /* ---- since when all is known --------------------------------------------------------------- */
 enum gfs_err ns_history_keep(struct namespace *ns, bool on, int64_t now_ms, struct changes *changes)
 {
-    if (on == (ns->history_ms != NS_HISTORY_NONE)) {
+    if (on == (trash_state(ns)->history_ms != NS_HISTORY_NONE)) {
         return GFS_OK;
     }
     enum gfs_err err = changes_reserve(changes, RECORD_NAME_MAX_BYTES);
     if (err == GFS_OK) {
-        ns->history_ms = on ? ns_clamp_time(now_ms) : NS_HISTORY_NONE;
+        trash_state(ns)->history_ms = on ? ns_clamp_time(now_ms) : NS_HISTORY_NONE;
         record_put_history(ns, changes);
     }
     return err;
@@ -30,14 +30,14 @@ enum gfs_err ns_history_keep(struct namespace *ns, bool on, int64_t now_ms, stru
 
 bool ns_history_begin(const struct namespace *ns, int64_t *ret_since_ms)
 {
-    *ret_since_ms = ns->history_ms;
-    return ns->history_ms != NS_HISTORY_NONE;
+    *ret_since_ms = trash_state(ns)->history_ms;
+    return trash_state(ns)->history_ms != NS_HISTORY_NONE;
 }
 
 int64_t ns_past_age_ms(const struct namespace *ns, const struct past *past)
 {
     int64_t made_ms = (int64_t)past->uptime_ms;
-    return made_ms > 0 && made_ms <= ns->uptime_ms ? ns->uptime_ms - made_ms : 0;
+    return made_ms > 0 && made_ms <= ns_uptime_ms(ns) ? ns_uptime_ms(ns) - made_ms : 0;
 }
 
 /* The time from which a history is complete without this record. A time in the future came from a
@@ -55,9 +55,9 @@ static int64_t complete_from_ms(const struct namespace *ns, int64_t from_ms,
 void ns_history_ends(struct namespace *ns, const struct past *past, int64_t now_ms,
                      struct changes *changes)
 {
-    int64_t from_ms = complete_from_ms(ns, ns->history_ms, past, now_ms);
-    if (ns->history_ms != NS_HISTORY_NONE && ns->history_ms != from_ms) {
-        ns->history_ms = from_ms;
+    int64_t from_ms = complete_from_ms(ns, trash_state(ns)->history_ms, past, now_ms);
+    if (trash_state(ns)->history_ms != NS_HISTORY_NONE && trash_state(ns)->history_ms != from_ms) {
+        trash_state(ns)->history_ms = from_ms;
         record_put_history(ns, changes);
     }
 }
@@ -66,7 +66,7 @@ void ns_dir_forgets(struct namespace *ns, const struct past *past, int64_t now_m
                     struct changes *changes)
 {
     const struct inode *dir =
-        ns->history_ms != NS_HISTORY_NONE ? inode_find(ns, past->parent) : NULL;
+        trash_state(ns)->history_ms != NS_HISTORY_NONE ? inode_find(ns, past->parent) : NULL;
     if (dir == NULL || !dir->is_dir) {
         return;
     }
@@ -89,13 +89,13 @@ static bool was_there(const struct namespace *ns, const struct dentry *dentry, i
 {
     struct path_name name = dentry_name(ns, dentry);
     return (int64_t)dentry->since_ms <= at_ms &&
-           past_at(&ns->past, inode_at(ns, dentry->parent)->id, &name, at_ms) == NULL;
+           past_at(&trash_state(ns)->past, inode_at(ns, dentry->parent)->id, &name, at_ms) == NULL;
 }
 
 static struct inode *step_at(const struct namespace *ns, const struct inode *dir,
                              const struct path_name *name, int64_t at_ms, struct ns_trace *trace)
 {
-    const struct past *past = past_at(&ns->past, dir->id, name, at_ms);
+    const struct past *past = past_at(&trash_state(ns)->past, dir->id, name, at_ms);
     if (past != NULL) {
         trace->is_dated &= past->from_ms != 0;
         return inode_find(ns, past->inode);
@@ -118,7 +118,7 @@ static enum gfs_err begin_at(const struct namespace *ns, const struct ns_user *u
         return GFS_ERR_INVAL;
     }
     if (address->base == 0) {
-        *ret_base = inode_at(ns, ns->root);
+        *ret_base = ns_root(ns);
         return path_init(ret_path, address->path, address->path_bytes);
     }
     struct inode *base = inode_find(ns, address->base);
@@ -186,7 +186,7 @@ void ns_list_past(const struct namespace *ns, const struct ns_user *user, const 
 {
     size_t found = 0;
     struct past_place place = {inout_place->seq, inout_place->ref};
-    const struct past *past = past_behind(&ns->past, &place);
+    const struct past *past = past_behind(&trash_state(ns)->past, &place);
     for (; past != NULL && look > 0 && found < max; look--) {
         if (past->parent == dir->id && past->from_ms <= at_ms && at_ms < past->to_ms) {
             struct inode *inode = inode_find(ns, past->inode);
@@ -194,8 +194,8 @@ void ns_list_past(const struct namespace *ns, const struct ns_user *user, const 
                 ret_entries[found++] = (struct ns_entry){past_name(past), inode, NULL};
             }
         }
-        place = past_place_of(&ns->past, past);
-        past = past_next(&ns->past, past);
+        place = past_place_of(&trash_state(ns)->past, past);
+        past = past_next(&trash_state(ns)->past, past);
     }
     *inout_place = (struct ns_trash_place){place.seq, place.ref};
     *ret_count = found;

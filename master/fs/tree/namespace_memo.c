@@ -16,7 +16,7 @@ enum gfs_err ns_memo_init(struct namespace *ns, const struct ns_bin *bin, const 
     }
     enum gfs_err err = ns_limit_check(ns, LIMIT_TRASH_RECORDS, count);
     if (err == GFS_OK) {
-        err = past_reserve(&ns->past, count);
+        err = past_reserve(&trash_state(ns)->past, count);
     }
     if (err != GFS_OK) {
         return err;
@@ -91,7 +91,7 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
         .name_bytes = take_memo->name_bytes,
         .by_bytes = take_memo->by_bytes,
         .keep_s = take_memo->keep_s,
-        .uptime_ms = (uint64_t)ns->uptime_ms,
+        .uptime_ms = (uint64_t)ns_uptime_ms(ns),
         .holds = keep,
         .linked = keep && dentry_inode(ns, dentry)->has_links,
     };
@@ -108,10 +108,10 @@ void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *t
         }
         return;
     }
-    struct past *added = past_add(&ns->past, &past);
+    struct past *added = past_add(&trash_state(ns)->past, &past);
     record_put_past(added, changes);
     if (keep) {
-        dentry->past = slab_ref(&ns->past.slab, added);
+        dentry->past = slab_ref(&trash_state(ns)->past.slab, added);
         dentry_set_kept(ns, dentry, true);
     }
 }
@@ -129,9 +129,9 @@ void ns_restore_past(struct namespace *ns, const struct past *past, struct dentr
         restored.lifetime =
             lifetime_of(past, past->holds ? dentry_inode(ns, held) : NULL, PAST_LIVED_UNKNOWN);
     }
-    const struct past *added = past_add(&ns->past, &restored);
+    const struct past *added = past_add(&trash_state(ns)->past, &restored);
     if (restored.holds) {
-        held->past = slab_ref(&ns->past.slab, added);
+        held->past = slab_ref(&trash_state(ns)->past.slab, added);
         dentry_set_kept(ns, held, true);
     }
 }

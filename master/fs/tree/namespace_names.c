@@ -55,7 +55,7 @@ static enum gfs_err ns_begin_rights(struct namespace *ns, const struct inode *di
                                     uint32_t uid, uint32_t gid, bool mode_is_exact,
                                     uint32_t *inout_mode, uint16_t *ret_owner)
 {
-    const struct acl *above = ns->owners[dir->owner].acl;
+    const struct acl *above = inode_owner(ns, dir)->acl;
     bool inherits = above != NULL && acl_has_default(above) && *inout_mode <= NS_MODE_MASK;
     uint32_t mode = *inout_mode;
     struct acl acl = {0};
@@ -116,7 +116,7 @@ enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const stru
         *ret_inode = inode;
         return GFS_OK;
     }
-    inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), false);
+    inode = ns_add_inode(ns, ns_new_inode_id(ns, changes), false);
     ns_set_since(ns, inode, now_ms);
     ns_init_inode(ns, inode, goal, mode, owner, now_ms);
     inode->chunk_shift = (uint32_t)__builtin_ctz(size);
@@ -127,13 +127,11 @@ enum gfs_err ns_make_file(struct namespace *ns, struct inode *parent, const stru
         record_put_name(ns, inode_dentry(ns, inode), changes);
         ns_dir_changed(ns, parent, now_ms, changes);
     } else {
-        inode->anonymous = 1;
+        ns_begin_anonymous(ns, inode, now_ms);
         if (args->scope != 0) {
             ns_set_since(ns, inode, args->scope);
         }
-        inode_dentry(ns, inode)->seen_ms = now_ms;
         inode_dentry(ns, inode)->placement_at = policy_placement_at(ns, from_dir);
-        ns_list_append(ns, &ns->anonymous, inode);
         record_put_inode(ns, inode, changes);
     }
     *ret_inode = inode;
@@ -192,14 +190,6 @@ enum gfs_err ns_create(struct namespace *ns, const struct ns_resolved *at,
         *ret_created = true;
     }
     return err;
-}
-
-void ns_end_anonymous(struct namespace *ns, struct inode *file)
-{
-    ns_list_remove(ns, &ns->anonymous, file);
-    file->anonymous = 0;
-    inode_dentry(ns, file)->seen_ms = 0;
-    inode_dentry(ns, file)->placement_at = 0;
 }
 
 enum gfs_err ns_create_tmpfile(struct namespace *ns, const struct inode *dir,
@@ -358,7 +348,7 @@ static enum gfs_err ns_mkdir_reserve(struct namespace *ns, const struct path *re
         }
     }
     if (err == GFS_OK) {
-        err = index_reserve(&ns->by_name, count);
+        err = entries_reserve_index(ns, count);
     }
     return err == GFS_OK ? changes_reserve(changes, NS_MKDIR_ROOM_BYTES(count)) : err;
 }
@@ -367,7 +357,7 @@ static struct inode *ns_make_dir(struct namespace *ns, struct inode *parent,
                                  const struct path_name *name, uint32_t mode, uint16_t owner,
                                  bool implied, int64_t now_ms, struct changes *changes)
 {
-    struct inode *inode = ns_add_inode(ns, ns_take_id(ns, &ns->inode_ids, changes), true);
+    struct inode *inode = ns_add_inode(ns, ns_new_inode_id(ns, changes), true);
     inode->implied = implied;
     ns_set_since(ns, inode, now_ms);
     ns_init_inode(ns, inode, 0, mode | (parent->mode & NS_MODE_SETGID), owner, now_ms);
@@ -461,7 +451,7 @@ enum gfs_err ns_publish_parents(struct namespace *ns, const struct inode *file,
 static enum gfs_err ns_remove_check(const struct namespace *ns, const struct inode *inode,
                                     bool directory, bool recursive)
 {
-    if (inode_ref(ns, inode) == ns->root) {
+    if (inode == ns_root(ns)) {
         return GFS_ERR_PERM;
     }
     if (!inode->is_dir && directory) {

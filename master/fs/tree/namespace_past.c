@@ -27,7 +27,7 @@ static void forget(struct namespace *ns, struct past *past, int64_t now_ms, stru
 {
     struct dentry *dentry = past->holds ? past_dentry(ns, past) : NULL;
     record_delete_past(past, changes);
-    past_drop(&ns->past, past);
+    past_drop(&trash_state(ns)->past, past);
     if (dentry != NULL) {
         dentry_set_kept(ns, dentry, false);
         (void)ns_release_dentry(ns, dentry, now_ms, changes);
@@ -44,7 +44,7 @@ static enum gfs_err reserve_forget(struct changes *changes)
  * others goes on while there are records. */
 static void evict(struct namespace *ns, struct past *past, int64_t now_ms, struct changes *changes)
 {
-    if (past->lifetime == PAST_LIVED_LONG || ns->past.slab.used_count == 1) {
+    if (past->lifetime == PAST_LIVED_LONG || trash_state(ns)->past.slab.used_count == 1) {
         ns_history_ends(ns, past, now_ms, changes);
     } else {
         ns_dir_forgets(ns, past, now_ms, changes);
@@ -64,14 +64,15 @@ enum gfs_err ns_evict_past(struct namespace *ns, struct past *past, int64_t now_
 
 bool ns_trash_is_over_limit(const struct namespace *ns)
 {
-    return ns->past.slab.used_count > ns->past.limit;
+    return trash_state(ns)->past.slab.used_count > trash_state(ns)->past.limit;
 }
 
 uint32_t ns_trash_trim(struct namespace *ns, uint32_t look, int64_t now_ms, struct changes *changes)
 {
     uint32_t done = 0, steps = look * SKIPS_PER_LOOK;
     for (; done < look && ns_trash_is_over_limit(ns) && reserve_forget(changes) == GFS_OK; done++) {
-        struct past *past = past_victim(&ns->past, ns->past.limit / RESERVE_SHARE, &steps);
+        struct past *past = past_victim(&trash_state(ns)->past,
+                                        trash_state(ns)->past.limit / RESERVE_SHARE, &steps);
         if (past == NULL) {
             break;
         }
@@ -84,14 +85,14 @@ void ns_trash_expire(struct namespace *ns, uint32_t keep_s, uint32_t look, int64
                      struct changes *changes)
 {
     for (; look > 0; look--) {
-        struct past *past = past_round(&ns->past);
+        struct past *past = past_round(&trash_state(ns)->past);
         if (past == NULL || reserve_forget(changes) != GFS_OK) {
             return;
         }
         int64_t keep_ms = (int64_t)(past->keep_s != 0 ? past->keep_s : keep_s) * 1000;
-        if (past->uptime_ms == 0 || (int64_t)past->uptime_ms > ns->uptime_ms) {
+        if (past->uptime_ms == 0 || (int64_t)past->uptime_ms > ns_uptime_ms(ns)) {
             /* An older release wrote it, or the uptime fell back: its age counts from here. */
-            past->uptime_ms = (uint64_t)ns->uptime_ms;
+            past->uptime_ms = (uint64_t)ns_uptime_ms(ns);
             if (changes_reserve(changes, RECORD_PAST_MAX_BYTES) == GFS_OK) {
                 record_put_past(past, changes);
             }
@@ -113,7 +114,7 @@ uint64_t ns_trash_give_back(struct namespace *ns, uint64_t bytes, uint32_t look,
     uint64_t given = 0;
     uint32_t steps = look * SKIPS_PER_LOOK;
     for (; look > 0 && given < bytes; look--) {
-        struct past *past = past_victim(&ns->past, 0, &steps);
+        struct past *past = past_victim(&trash_state(ns)->past, 0, &steps);
         if (past == NULL || reserve_forget(changes) != GFS_OK) {
             break;
         }
@@ -162,7 +163,7 @@ static struct inode *find_inside(const struct namespace *ns, const struct past *
 
 void ns_purge_init(const struct namespace *ns, struct ns_purge *ret_purge)
 {
-    *ret_purge = (struct ns_purge){.until = ns->past.next_seq};
+    *ret_purge = (struct ns_purge){.until = trash_state(ns)->past.next_seq};
 }
 
 static bool may_purge(const struct namespace *ns, const struct ns_purge *purge,
@@ -184,9 +185,9 @@ enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const 
     }
     size_t plain_bytes = path_plain(&path, plain);
     struct past_place place = {purge->place.seq, purge->place.ref};
-    struct past *past = past_behind(&ns->past, &place);
+    struct past *past = past_behind(&trash_state(ns)->past, &place);
     for (; past != NULL && past->seq < purge->until && look > 0; look--) {
-        struct past *next = past_next(&ns->past, past);
+        struct past *next = past_next(&trash_state(ns)->past, past);
         if (past->holds && is_at_or_below(past, plain, plain_bytes) && may_purge(ns, purge, past)) {
             err = reserve_forget(changes);
             if (err != GFS_OK) {
@@ -204,7 +205,7 @@ enum gfs_err ns_trash_purge(struct namespace *ns, struct ns_purge *purge, const 
                 snprintf(purge->holder, sizeof(purge->holder), "%.*s", (int)past->text_bytes,
                          (const char *)past->text);
             }
-            place = past_place_of(&ns->past, past);
+            place = past_place_of(&trash_state(ns)->past, past);
         }
         past = next;
     }
@@ -248,15 +249,15 @@ enum gfs_err ns_trash_list(const struct namespace *ns, const void *path_data, si
     size_t plain_bytes = path_plain(&path, plain);
     size_t found = 0;
     struct past_place place = {inout_place->seq, inout_place->ref};
-    const struct past *past = past_behind(&ns->past, &place);
+    const struct past *past = past_behind(&trash_state(ns)->past, &place);
     for (; past != NULL && look > 0 && found < count; look--) {
         const struct inode *inner = find_inside(ns, past, plain, plain_bytes, &look);
         if (inner != NULL || (past->holds && is_at_or_below(past, plain, plain_bytes))) {
             fill_entry(ns, past, &ret_entries[found]);
             ret_entries[found++].inner = inner;
         }
-        place = past_place_of(&ns->past, past);
-        past = past_next(&ns->past, past);
+        place = past_place_of(&trash_state(ns)->past, past);
+        past = past_next(&trash_state(ns)->past, past);
     }
     *inout_place = (struct ns_trash_place){place.seq, place.ref};
     *ret_count = found;
@@ -278,7 +279,7 @@ static enum gfs_err find_removal(const struct namespace *ns, const struct path *
     size_t bytes = 0, count = 0;
     while (*inout_steps >= path->depth && path_next(&rest, &name)) {
         bytes += 1 + name.len_bytes;
-        heads[count] = past_of_path(&ns->past, plain, bytes, NULL);
+        heads[count] = past_of_path(&trash_state(ns)->past, plain, bytes, NULL);
         count += heads[count] != NULL;
     }
     while (*inout_steps >= path->depth) {
@@ -299,7 +300,7 @@ static enum gfs_err find_removal(const struct namespace *ns, const struct path *
             *ret_inode = inode;
             return GFS_OK;
         }
-        past = past_of_path(&ns->past, plain, past->text_bytes, past);
+        past = past_of_path(&trash_state(ns)->past, plain, past->text_bytes, past);
         heads[newest] = past != NULL ? past : heads[--count];
     }
     return GFS_ERR_TOO_LARGE;
@@ -343,7 +344,7 @@ static enum gfs_err check_target(struct namespace *ns, const struct path *to,
 {
     struct path walk = *to;
     struct path_name name;
-    struct inode *dir = inode_at(ns, ns->root);
+    struct inode *dir = ns_root(ns);
     struct dir_use use = inode_use(ns, inode);
     uint32_t depth = 0;
     for (; depth + 1 < to->depth; depth++) {
@@ -402,17 +403,15 @@ static void take_out(struct namespace *ns, struct dentry *dentry, struct ns_memo
         link_sweep_request(ns, inode);
         link_moved(ns, dentry);
     } else if (dentry->kept) {
-        struct past *past = slab_at(&ns->past.slab, dentry->past);
+        struct past *past = dentry_past(ns, dentry);
         dentry_set_kept(ns, dentry, false);
         if (inode->has_links) {
             link_set_order(ns, dentry, link_next_order(ns, inode));
         }
-        past_let_go(&ns->past, past);
+        past_let_go(&trash_state(ns)->past, past);
         record_put_past(past, changes);
     } else if (inode->trash) {
-        ns_list_remove(ns, &ns->trash, inode);
-        inode->trash = 0;
-        link_sweep_request(ns, inode);
+        ns_cancel_freeing(ns, inode);
     }
     ns_give_name(ns, dentry, dir, name, now_ms, changes);
     (void)link_refresh(ns, inode);
@@ -486,14 +485,14 @@ static enum gfs_err make_above(struct namespace *ns, const struct ns_undelete_ar
     bool in_place = args->to == NULL;
     const struct ns_mkdir_args above = {
         .mode = in_place ? ABOVE_MODE : 0,
-        .uid = in_place ? ns->owners[inode->owner].uid : args->uid,
-        .gid = in_place ? ns->owners[inode->owner].gid : args->gid,
+        .uid = in_place ? inode_owner(ns, inode)->uid : args->uid,
+        .gid = in_place ? inode_owner(ns, inode)->gid : args->gid,
         .parents = true,
     };
     struct ns_resolved at;
     ns_resolve(ns, to->data, (size_t)(to->last.data - to->data), &at);
     enum gfs_err err = ns_mkdir(ns, &at, &above, now_ms, changes, ret_dir);
-    struct inode *dir = inode_at(ns, ns->root);
+    struct inode *dir = ns_root(ns);
     struct path walk = *to;
     struct path_name name;
     size_t steps = REMOVAL_STEPS_MAX;

@@ -1,24 +1,9 @@
 #include "pending.h"
 
-#include <assert.h>
-
 #include "common/base/base.h"
 #include "keys.h"
 #include "master/core/tables/tables.h"
 #include "master/fs/inodes/internal.h"
-
-enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable)
-{
-    assert(ns->pending == NULL);
-    ns->pending = pending_new(ns->options.seed, durable);
-    return ns->pending != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
-}
-
-void ns_pending_stop(struct namespace *ns)
-{
-    pending_free(ns->pending);
-    ns->pending = NULL;
-}
 
 /* ---- changes ------------------------------------------------------------------------------- */
 
@@ -56,7 +41,7 @@ static void mark_key(struct pending *pending, const uint8_t *key, size_t key_byt
 void ns_pending_add(struct namespace *ns, const struct changes *changes, uint64_t sequence,
                     bool overtakes)
 {
-    struct pending *pending = ns->pending;
+    struct pending *pending = ns_pending_table(ns);
     struct change change;
     size_t at = 0;
     while (changes_next(changes, &at, &change)) {
@@ -70,7 +55,7 @@ void ns_pending_add(struct namespace *ns, const struct changes *changes, uint64_
 
 void ns_pending_set_durable(struct namespace *ns, uint64_t sequence)
 {
-    pending_set_durable(ns->pending, sequence);
+    pending_set_durable(ns_pending_table(ns), sequence);
 }
 
 /* ---- reads --------------------------------------------------------------------------------- */
@@ -103,7 +88,7 @@ uint64_t ns_pending_snapshots(const struct namespace *ns)
 uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *address,
                          const struct inode **ret_inode)
 {
-    struct path_steps steps = {.pending = ns->pending};
+    struct path_steps steps = {.pending = ns_pending_table(ns)};
     struct ns_resolved at;
     if (address->base != 0) {
         steps.sequence = ns_pending_id(ns, address->base, ret_inode);
@@ -117,7 +102,7 @@ uint64_t ns_pending_path(const struct namespace *ns, const struct ns_address *ad
 
 uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct inode **ret_inode)
 {
-    const struct pending *pending = ns->pending;
+    const struct pending *pending = ns_pending_table(ns);
     if (id > NS_ID_MAX) {
         *ret_inode = NULL;
         return ns_pending_snapshots(ns);
@@ -142,7 +127,7 @@ uint64_t ns_pending_id(const struct namespace *ns, uint64_t id, const struct ino
 
 uint64_t ns_pending_attr(const struct namespace *ns, uint64_t id)
 {
-    const struct pending *pending = ns->pending;
+    const struct pending *pending = ns_pending_table(ns);
     uint64_t sequence = pending_find_id(pending, PENDING_INODE, id);
     sequence = max_u64(sequence, pending_find_id(pending, PENDING_ENTRIES, id));
     return max_u64(sequence, pending_find_id(pending, PENDING_USAGE, id));
@@ -150,22 +135,22 @@ uint64_t ns_pending_attr(const struct namespace *ns, uint64_t id)
 
 uint64_t ns_pending_entries(const struct namespace *ns, const struct inode *dir)
 {
-    return max_u64(pending_find_id(ns->pending, PENDING_ENTRIES, dir->id),
-                   pending_find_id(ns->pending, PENDING_INHERITED, dir->id));
+    return max_u64(pending_find_id(ns_pending_table(ns), PENDING_ENTRIES, dir->id),
+                   pending_find_id(ns_pending_table(ns), PENDING_INHERITED, dir->id));
 }
 
 uint64_t ns_pending_policy(const struct namespace *ns, const struct inode *inode)
 {
-    return pending_find_id(ns->pending, inode->is_dir ? PENDING_INHERITED : PENDING_INODE,
+    return pending_find_id(ns_pending_table(ns), inode->is_dir ? PENDING_INHERITED : PENDING_INODE,
                            inode->id);
 }
 
 uint64_t ns_pending_chunk(const struct namespace *ns, uint64_t handle)
 {
-    return pending_find_id(ns->pending, PENDING_CHUNK, handle);
+    return pending_find_id(ns_pending_table(ns), PENDING_CHUNK, handle);
 }
 
 uint64_t ns_pending_any(const struct namespace *ns)
 {
-    return pending_find_any(ns->pending);
+    return pending_find_any(ns_pending_table(ns));
 }

@@ -14,11 +14,6 @@
 
 #include "master/fs/inodes/inodes.h"
 
-/* Starts tracking, for a journal whose entries up to `durable` are durable. NO_MEMORY. */
-enum gfs_err ns_pending_start(struct namespace *ns, uint64_t durable) GFS_MUST_CHECK;
-/* Stops tracking and frees the table. */
-void ns_pending_stop(struct namespace *ns);
-
 /* All below REQUIRE ns_pending_start. */
 /* Call for every journal entry, in order. `overtakes`: the namespace has other changes in memory,
  * which will be in the next entry. */

@@ -21,7 +21,7 @@ static enum gfs_err begin(const struct namespace *ns, struct ns_resolved *at)
         return GFS_ERR_INVAL;
     }
     if (address->base == 0) {
-        at->base = inode_at(ns, ns->root);
+        at->base = ns_root(ns);
         return path_init(&at->path, address->path, address->path_bytes);
     }
     if (address->base > NS_ID_MAX && !address->enters_snapshots) {
@@ -81,7 +81,7 @@ static enum gfs_err enter_link(const struct namespace *ns, struct walk *walk,
     if (walk->added > NS_TARGET_NAMES_MAX) {
         return GFS_ERR_NAME_TOO_LONG;
     }
-    at->entry = text[0] == '/' ? inode_at(ns, ns->root) : at->dir;
+    at->entry = text[0] == '/' ? ns_root(ns) : at->dir;
     at->dir = NULL;
     return GFS_OK;
 }

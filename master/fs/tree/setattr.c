@@ -84,7 +84,7 @@ enum gfs_err ns_setattr_prepare(struct namespace *ns, const struct inode *inode,
     if (!are_valid(inode, args)) {
         return GFS_ERR_INVAL;
     }
-    struct ns_owner to = ns->owners[inode->owner];
+    struct ns_owner to = *inode_owner(ns, inode);
     struct acl acl = to.acl != NULL ? *to.acl : (struct acl){0};
     to.uid = args->set_uid ? args->uid : to.uid;
     to.gid = args->set_gid ? args->gid : to.gid;
@@ -154,7 +154,7 @@ static bool next_sharing(const struct namespace *ns, const struct inode *dir,
                          const struct ns_setattr_args *args, struct ns_bytes value,
                          struct sharing *ret_sharing)
 {
-    const struct ns_owner *from = &ns->owners[dir->owner];
+    const struct ns_owner *from = inode_owner(ns, dir);
     bool is_found = objects_text_is(value.data, value.len_bytes, SHARING_FOUND);
     if (is_found || objects_text_is(value.data, value.len_bytes, SHARING_CURRENT)) {
         *ret_sharing = sharing_of(from->uid, from->gid, dir->mode, from->acl);
@@ -206,15 +206,12 @@ enum gfs_err ns_setattr(struct namespace *ns, struct inode *inode,
     }
     if (err == GFS_OK) {
         ns_setattr_apply(ns, inode, &change, now_ms, changes);
-        ns->bucket_changes += changes_bucket;
+        if (changes_bucket) {
+            ns_note_bucket_change(ns);
+        }
     }
     free(xattrs.data);
     return err;
-}
-
-uint64_t ns_bucket_changes(const struct namespace *ns)
-{
-    return ns->bucket_changes;
 }
 
 /* ---- links and special files --------------------------------------------------------------- */

@@ -25,9 +25,6 @@ void ns_setattr_apply(struct namespace *ns, struct inode *inode, struct ns_attr_
 void ns_setattr_cancel(struct namespace *ns, struct ns_attr_change *change,
                        struct changes *changes);
 
-/* Counts the times that ns_setattr has set the permissions or settings of any bucket. */
-uint64_t ns_bucket_changes(const struct namespace *ns);
-
 /* NOT_FOUND: empty. NAME_TOO_LONG. INVAL: it contains a zero byte. */
 enum gfs_err ns_check_target(struct ns_bytes target) GFS_MUST_CHECK;
 

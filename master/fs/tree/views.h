@@ -40,10 +40,6 @@ uint64_t ns_view_by_name(const struct namespace *ns, uint64_t dir, struct path_n
 /* False: nothing at or below this directory of a snapshot has changed since. */
 bool ns_view_is_outdated(struct namespace *ns, uint64_t id);
 
-/* Releasing frees the views that were made since the mark. */
-uint32_t ns_views_mark(const struct namespace *ns);
-void ns_views_release(struct namespace *ns, uint32_t mark);
-
 typedef bool ns_view_prefer_fn(const struct namespace *ns, const void *arg,
                                const struct inode *view);
 /* Afterwards ns_inode finds the number. A file with several names is put into the first directory

@@ -184,7 +184,7 @@ static uint32_t reachable_mode(const struct namespace *ns, const struct ns_objec
     uint32_t mode = file->mode & 0777U;
     for (const struct inode *dir = name.at.dir; dir != object->bucket;
          dir = inode_parent(ns, dir)) {
-        bool is_same_group = ns->owners[dir->owner].gid == ns->owners[file->owner].gid;
+        bool is_same_group = inode_owner(ns, dir)->gid == inode_owner(ns, file)->gid;
         bool lets_others = (dir->mode & 01) != 0;
         if (!lets_others) {
             mode &= ~07U;

@@ -156,7 +156,7 @@ void change_place_enter(struct change_place *place, const struct namespace *ns,
         return;
     }
     if (dir != NULL && ((dir->mode & ALL_LIST) != ALL_LIST || ns_acl(ns, dir) != NULL)) {
-        restrict_by(place, &ns->owners[dir->owner], dir->mode);
+        restrict_by(place, inode_owner(ns, dir), dir->mode);
     }
     at->directory = dir != NULL ? dir->id : 0;
     place->path[at->path_bytes++] = '/';
@@ -192,7 +192,7 @@ void change_place_enter_key(struct change_place *place, const struct namespace *
     rest.at = (size_t)(at->name.data - rest.data);
     for (const struct inode *dir = at->dir; path_next(&rest, &name); dir = NULL) {
         if (dir == NULL) {
-            restrict_by(place, &ns->owners[(bucket != NULL ? bucket : at->dir)->owner], 0700);
+            restrict_by(place, inode_owner(ns, bucket != NULL ? bucket : at->dir), 0700);
         }
         change_place_enter(place, ns, dir, name);
     }

@@ -182,7 +182,7 @@ static void note_attributes(struct recorder *recorder, struct change_note draft,
     }
     struct change_note *note = add_note(recorder, draft, draft.event.is_above ? dentry : NULL);
     if (inode->is_dir) {
-        change_restriction_init(&note->permissions, &ns->owners[inode->owner], inode->mode);
+        change_restriction_init(&note->permissions, inode_owner(ns, inode), inode->mode);
     } else if (draft.event.format == NS_FORMAT_REGULAR) {
         note->identity = ns_identify(ns, inode);
     }
@@ -505,7 +505,7 @@ static void flush_attributes(const struct flush *flush, struct change_note *note
 {
     const struct namespace *ns = flush->recorder->ns;
     const struct change_pending *pending = find_pending(flush->recorder, inode->id);
-    const struct ns_owner *owner = &ns->owners[inode->owner];
+    const struct ns_owner *owner = inode_owner(ns, inode);
     struct change_restriction after;
     Gfs__ChangeEvent event = event_of(inode, KIND(ATTRIBUTES));
     event.is_above = note->event.is_above;
