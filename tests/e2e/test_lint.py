@@ -85,6 +85,20 @@ def write(folder, files):
     ("master/chunks/repair/new.c", "reply->goal = 1;", None),
     ("master/fs/tree/new.c", "retention_note_name(ns, inode, NULL, dir);", "ns_arrive"),
     ("master/fs/tree/new.c", "ns_arrive(ns, inode, dir);", None),
+    ("master/fs/tree/new.c", "return ns->root;", "namespace is private"),
+    ("master/fs/tree/new.c", "walk->ns->files++;", "namespace is private"),
+    ("master/fs/tree/new.c", "struct namespace *tree = arg;\ntree->files++;", "new.c:2: struct"),
+    ("master/fs/tree/new.c", "((struct namespace *)arg)->files++;", "namespace is private"),
+    ("master/fs/tree/new.c", "#define FILES(ns) (ns)->files", "namespace is private"),
+    ("master/fs/tree/new.c", "(*ns).files++;", "namespace is private"),
+    ("master/fs/tree/new.h", "struct namespace *ns_of(int);\nns_of(f(1))->files", "is private"),
+    ("master/fs/tree/new.c", "ns_origin(ns)->epoch + sessions->count + columns->count", None),
+    ("master/fs/inodes/new.c", "return ns->root;", None),
+    ("master/fs/tree/new.c", "trash_state(ns)->history_ms = 0;", "only the trash"),
+    ("master/fs/trash/new.c", "trash_state(ns)->history_ms = 0;", None),
+    ("master/fs/trash/new.c", "snapshot_state(ns)->top = 0;", "only snapshots"),
+    ("master/fs/trash/new.c", "open_file_state(ns)->holds_all = 0;", "only orphans"),
+    ("master/fs/trash/new.c", "retention_state(ns)->due = 0;", "only retention"),
 ])
 def test_a_way_around_the_masters_core_is_found(folder, path, text, finding):
     handler = "const struct request_type request_mkdir = {0};\nbool b = type == GFS_MSG_MKDIR;"
