@@ -208,11 +208,11 @@ static bool start_service(struct master *master)
     if (master->group != NULL) {
         journal_options.commit_max_bytes = GROUP_COMMIT_MAX_BYTES;
     }
-    enum gfs_err err = tell_inbox_new(&master->inbox);
+    enum gfs_err err = export_log_open(master->kv, &master->export_log);
     if (err != GFS_OK) {
-        return master_complain("memory", err, NULL);
+        return master_complain("metadata", err, NULL);
     }
-    master->backend = tell_inbox_backend(master->inbox, &master->backend);
+    master->backend = export_log_backend(master->export_log, &master->backend);
     err = journal_new(master->loop, &master->backend, &journal_options, on_journal_failed, master,
                       &master->journal);
     if (err != GFS_OK) {
@@ -231,7 +231,7 @@ static bool start_service(struct master *master)
         .epoch = epoch,
         .version_offset = (uint32_t)(random_u64() % LEASE_OFFSET_LIMIT),
         .data_dir = master->options->data,
-        .inbox = master->inbox,
+        .export_log = master->export_log,
         .lineage = master->lineage,
         .slow = &master->slow,
         .audit = master->audit,

@@ -72,7 +72,7 @@ struct master {
     struct metadata metadata;
     struct journal_backend backend;
     struct lineage *lineage;
-    struct tell_inbox *inbox;
+    struct export_log *export_log;
     struct journal *journal;
     struct service *service;
     struct group *group;              /* NULL: the only master */

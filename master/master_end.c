@@ -93,7 +93,7 @@ void master_release(struct master *master)
         loop_free(master->net[i]);
     }
     group_free(master->group);
-    tell_inbox_free(master->inbox);
+    export_log_free(master->export_log);
     lineage_free(master->lineage);
     metadata_release(&master->metadata);
     token_mint_free(master->mint);

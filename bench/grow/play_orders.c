@@ -88,6 +88,7 @@ static void tell(struct play_store *store, struct rpc_request *take_request)
     store->records += msg->n_facts;
     Gfs__TellReply reply = GFS__TELL_REPLY__INIT;
     reply.pass = store->pass;
+    reply.serial = store->records + 1;
     rpc_reply(take_request, &reply.base, NULL);
 }
 

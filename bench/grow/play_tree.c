@@ -134,6 +134,8 @@ bool play_tree(const struct grow_options *options)
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]) && tree.err == GFS_OK; i++) {
         steps[i](&tree);
     }
+    /* The export has not logged these records, so it must start over. */
+    kv_batch_delete(tree.batch, (const uint8_t[]){RECORD_PREFIX(EXPORT_CHECKPOINT)}, 2);
     flush(&tree, true);
     kv_batch_free(tree.batch);
     kv_close(tree.kv);

@@ -14,24 +14,39 @@
 
 /* Cannot collide with a fact: no key of the master's begins with a zero. */
 static const uint8_t PASS_KEY[1] = {0};
+static const uint8_t PROGRESS_KEY[2] = {0, 1};
 
 struct facts_db {
     struct kv *kv;
     uint64_t pass;
+    struct facts_progress progress;
 };
 
-static enum gfs_err read_pass(struct facts_db *db)
+/* Leaves the numbers as they are if the key has none. */
+static enum gfs_err read_numbers(struct facts_db *db, const uint8_t *key, size_t key_bytes,
+                                 uint64_t *const *numbers, size_t count)
 {
     struct kv_value value;
-    enum gfs_err err = kv_get(db->kv, PASS_KEY, sizeof PASS_KEY, &value);
+    enum gfs_err err = kv_get(db->kv, key, key_bytes, &value);
 
-    if (err == GFS_ERR_NOT_FOUND)
-        return GFS_OK;
-    if (err != GFS_OK)
-        return err;
-    db->pass = value.len_bytes == STAMP_BYTES ? le64_get(value.data) : 0;
+    if (err != GFS_OK) {
+        return err == GFS_ERR_NOT_FOUND ? GFS_OK : err;
+    }
+    for (size_t i = 0; value.len_bytes == count * STAMP_BYTES && i < count; i++) {
+        *numbers[i] = le64_get((const uint8_t *)value.data + i * STAMP_BYTES);
+    }
     kv_value_release(&value);
     return GFS_OK;
+}
+
+static enum gfs_err read_state(struct facts_db *db)
+{
+    uint64_t *const pass[] = {&db->pass};
+    uint64_t *const progress[] = {&db->progress.serial, &db->progress.position};
+    enum gfs_err err = read_numbers(db, PASS_KEY, sizeof PASS_KEY, pass, 1);
+
+    db->progress = (struct facts_progress){.serial = 1};
+    return err == GFS_OK ? read_numbers(db, PROGRESS_KEY, sizeof PROGRESS_KEY, progress, 2) : err;
 }
 
 static enum gfs_err open_once(struct facts_db *db, const char *path)
@@ -49,7 +64,7 @@ static enum gfs_err open_once(struct facts_db *db, const char *path)
     }
     if (err != GFS_OK)
         return err;
-    err = read_pass(db);
+    err = read_state(db);
     if (err != GFS_OK) {
         kv_close(db->kv);
         db->kv = NULL;
@@ -94,6 +109,11 @@ enum gfs_err facts_db_mend(struct facts_db *db)
 uint64_t facts_db_pass(const struct facts_db *db)
 {
     return db->pass;
+}
+
+struct facts_progress facts_db_progress(const struct facts_db *db)
+{
+    return db->progress;
 }
 
 /* ---- telling ---- */
@@ -146,15 +166,45 @@ static enum gfs_err write_durably(struct facts_db *db, struct kv_batch *batch)
     return err == GFS_OK ? kv_mark_synced(db->kv) : err;
 }
 
-enum gfs_err facts_db_put(struct facts_db *db, Gfs__Fact *const *facts, size_t count)
+static enum gfs_err remove_one(struct facts_db *db, struct kv_batch *batch, const Gfs__Fact *fact)
 {
+    bool older = false;
+    enum gfs_err err = is_sane(fact) ? is_older(db, fact, &older) : GFS_ERR_INVAL;
+
+    if (err == GFS_OK && !older) {
+        kv_batch_delete(batch, fact->key.data, fact->key.len);
+    }
+    return err;
+}
+
+enum gfs_err facts_db_apply(struct facts_db *db, const Gfs__TellRequest *msg)
+{
+    if (msg->n_facts + msg->n_moved == 0) {
+        return GFS_OK;
+    }
+    struct facts_progress next = {db->progress.serial + 1, msg->position};
     struct kv_batch *batch = kv_batch_new();
     enum gfs_err err = batch ? GFS_OK : GFS_ERR_NO_MEMORY;
 
-    for (size_t i = 0; err == GFS_OK && i < count; i++)
-        err = put_one(db, batch, facts[i]);
-    if (err == GFS_OK && count > 0)
+    for (size_t i = 0; err == GFS_OK && i < msg->n_facts; i++) {
+        err = put_one(db, batch, msg->facts[i]);
+        /* Thus a database that was created again overtakes the serials of the old one. */
+        next.serial = max_u64(next.serial, msg->facts[i]->stamp);
+    }
+    for (size_t i = 0; err == GFS_OK && i < msg->n_moved; i++) {
+        err = remove_one(db, batch, msg->moved[i]);
+    }
+    if (err == GFS_OK) {
+        uint8_t value[2 * STAMP_BYTES];
+
+        le64_put(value, next.serial);
+        le64_put(value + STAMP_BYTES, next.position);
+        kv_batch_put(batch, PROGRESS_KEY, sizeof PROGRESS_KEY, value, sizeof value);
         err = write_durably(db, batch);
+    }
+    if (err == GFS_OK) {
+        db->progress = next;
+    }
     kv_batch_free(batch);
     return err;
 }

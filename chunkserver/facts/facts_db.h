@@ -25,9 +25,15 @@ void facts_db_close(struct facts_db *db);
 enum gfs_err facts_db_mend(struct facts_db *db) GFS_MUST_CHECK;
 /* The stamp under which the last pass ended, 0: none. */
 uint64_t facts_db_pass(const struct facts_db *db);
-/* Stores each fact unless a newer one has its key; durable on return. INVAL. */
-enum gfs_err facts_db_put(struct facts_db *db, Gfs__Fact *const *facts,
-                          size_t count) GFS_MUST_CHECK;
+/* As in TellRequest, of the last write. */
+struct facts_progress {
+    uint64_t serial;
+    uint64_t position;
+};
+struct facts_progress facts_db_progress(const struct facts_db *db);
+/* Stores `facts` and removes `moved`, each unless a newer one has its key; durable on return.
+ * INVAL. */
+enum gfs_err facts_db_apply(struct facts_db *db, const Gfs__TellRequest *msg) GFS_MUST_CHECK;
 enum gfs_err facts_db_end_pass(struct facts_db *db, uint64_t pass) GFS_MUST_CHECK;
 /* Removes one batch of facts with stamps older than `pass`, starting after the key *at. Sets *at to
  * where the next call resumes; empty at the end. */

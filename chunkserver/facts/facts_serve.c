@@ -72,7 +72,13 @@ static enum gfs_err tell_run(struct facts_job *job, struct facts_db *db)
         return GFS_ERR_INVAL;
     if (msg->at.len > 0)
         memcpy(at.data, msg->at.data, msg->at.len);
-    err = facts_db_put(db, msg->facts, msg->n_facts);
+    const struct facts_progress progress = facts_db_progress(db);
+    if (progress.serial < msg->min_serial ||
+        (msg->max_position != 0 && progress.position > msg->max_position)) {
+        cs_reply(job->cs, job->request, &reply.base, NULL);
+        return GFS_OK;
+    }
+    err = facts_db_apply(db, msg);
     if (err == GFS_OK && msg->ends_pass && msg->drops)
         err = facts_db_drop(db, msg->pass, &at);
     if (err == GFS_OK && msg->ends_pass && at.len_bytes == 0)
@@ -80,6 +86,7 @@ static enum gfs_err tell_run(struct facts_job *job, struct facts_db *db)
     if (err != GFS_OK)
         return err;
     reply.pass = facts_db_pass(db);
+    reply.serial = facts_db_progress(db).serial;
     reply.at.data = at.data;
     reply.at.len = at.len_bytes;
     cs_reply(job->cs, job->request, &reply.base, NULL);

@@ -27,6 +27,13 @@ def lose_master(cluster):
     shutil.rmtree(cluster.master.data)
 
 
+def skip_epoch(cluster):
+    with open(os.path.join(cluster.master.data, "EPOCH"), "r+") as file:
+        epoch = int(file.read())
+        file.seek(0)
+        file.write(f"{epoch + 1}\n")
+
+
 def begin_rebuild(cluster, wait_s):
     cluster.master.args += REBUILD + [str(wait_s)]
     cluster.master.start()
@@ -306,7 +313,9 @@ def test_what_was_removed_while_a_server_was_away_is_not_silently_back(make_clus
         cluster.ok("rm", "--now", f"/d/{number}")
     cluster.ok("mv", "/d/4", "/d/moved")
     # All is told anew, and what is gone is forgotten.
-    cluster.master.restart()
+    cluster.master.kill()
+    skip_epoch(cluster)
+    cluster.master.start()
     cluster.wait_servers_up(3)
     wait_told(cluster)
     lose_master(cluster)

@@ -9,7 +9,6 @@
 #include "check.h"
 #include "master/cluster/copies/copies.h"
 #include "master/cluster/copies/service_changes.h"
-#include "master/cluster/copies/telling.h"
 #include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
 #include "sim_disk.h"
@@ -67,10 +66,10 @@ static void find_newest(const uint8_t *key, size_t key_bytes, struct newest *ret
 /* One current copy is enough for a rebuild, but not for the loss of a server as well. */
 static void check_each_copy(const struct sim_key *key, const struct sim_version *version)
 {
-    static uint16_t slots[TELL_SERVERS_MAX];
+    static uint16_t slots[EXPORT_SERVERS_MAX];
     const struct service *service = sim_service_of(sim_master());
-    size_t count =
-        tell_servers_of(tell_ring(module_tell(service)->tell), key->bytes, key->len_bytes, slots);
+    size_t count = export_ring_owners(export_ring(module_tell(service)->export), key->bytes,
+                                      key->len_bytes, slots);
 
     for (uint32_t i = 0; i < sim->server_count; i++) {
         const struct registry_server *server =
@@ -108,8 +107,25 @@ static void check_all_told(const struct sim_db *meta)
     for (const struct sim_key *key = meta->head.next[0]; key; key = key->next[0]) {
         const struct sim_version *version = sim_version_at(key, meta->visible_number);
 
-        if (version && version->bytes && tell_wants(key->bytes, key->len_bytes))
+        if (version && version->bytes && export_wants(key->bytes, key->len_bytes))
             check_told(key, version);
+    }
+}
+
+/* A copy on a former owner gets no updates, and would outlive the record's tombstones. */
+static void check_is_owner(const struct sim_node *node, const struct sim_key *key,
+                           const struct sim_version *copy)
+{
+    const struct service *service = sim_service_of(sim_master());
+    const struct registry_server *server =
+        registry_find(service_registry(service), node->server_id);
+
+    if (copy && copy->bytes && !copy->bytes[FACT_HEAD_BYTES - 1] && server &&
+        takes_copies(module_tell(service), server->slot) &&
+        !ns_origin(service_ns(service))->keeps_unknown &&
+        !export_ring_is_owner(export_ring(module_tell(service)->export), server->slot, key->bytes,
+                              key->len_bytes)) {
+        sim_fail("%s keeps a record %c that has moved", node->name, key->bytes[0]);
     }
 }
 
@@ -124,6 +140,7 @@ static void check_nothing_else(const struct sim_db *meta, const struct sim_node 
 
         if (key->bytes[0] == 0 || tell_outlives_record(map, key->bytes, key->len_bytes))
             continue;
+        check_is_owner(node, key, sim_version_at(key, db->visible_number));
         find_newest(key->bytes, key->len_bytes, &newest);
         known = value_in(meta, key->bytes, key->len_bytes);
         if (newest.count > 0 && !newest.gone && (!known || !known->bytes))

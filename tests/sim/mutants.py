@@ -335,11 +335,13 @@ MUTANTS = [
     ("of a chunk with a label those go that have it", "master/chunks/repair/repair_plan.c",
      "    if (order != 0) {\n", "    order = subject->policy.label != 0 ? -order : order;\n    if (order != 0) {\n"),
     ("a record that could not be told is taken for told", "master/cluster/copies/service_tell.c",
-     "tell_done(tell->tell, call->slot, told);", "tell_done(tell->tell, call->slot, true);"),
-    ("what changes while it is being told is not told again", "master/cluster/copies/tell.c",
-     "    if (find(server->waits, key, key_bytes) != NULL) {",
-     "    if (find(server->waits, key, key_bytes) != NULL ||\n"
-     "        find(server->under_way, key, key_bytes) != NULL) {"),
+     "export_done(tell->export, slot, has_arrived);", "export_done(tell->export, slot, true);"),
+    ("what changes while it is being told is not told again", "master/cluster/copies/export.c",
+     "|| find(server->queue, key, key_bytes) != NULL) {",
+     "|| find(server->queue, key, key_bytes) != NULL ||\n"
+     "        find(server->in_flight, key, key_bytes) != NULL) {"),
+    ("a new master skips the changes that were queued", "master/cluster/copies/export_checkpoint.c",
+     "        inout->position = record->position;\n", ""),
     ("what a truncation has not given back yet is still seen", "master/fs/inodes/inode_chunks.c",
      "    if (!file->cutting) {", "    if (true) {"),
     ("a file grows over what is being cut off it", "master/fs/inodes/inode_chunks.c",

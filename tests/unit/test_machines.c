@@ -1,7 +1,7 @@
 /* Machines as failure domains: names, placement, repair, trimming, balancing, metadata copies. */
 #include <stdlib.h>
 
-#include "master/cluster/copies/tell.h"
+#include "master/cluster/copies/export_ring.h"
 #include "repair_rig.h"
 
 /* Server i is on machine i / disks. All are in one rack. */
@@ -270,25 +270,22 @@ static void spreading_and_balancing_come_to_rest(void **state)
 static void metadata_copies_are_on_different_machines(void **state)
 {
     for (uint32_t machines = 1; machines <= 4; machines++) {
-        struct tell *tell;
-        assert_int_equal(tell_new(&tell), GFS_OK);
-        for (uint16_t slot = 0; slot < 12; slot++) {
-            const uint8_t uuid[GFS_UUID_BYTES] = {(uint8_t)(slot + 1)};
-            tell_add_server(tell, slot, uuid);
-            tell_set_machine(tell, slot, slot % machines);
+        static struct export_ring ring = {.slot_count = 12};
+        for (size_t slot = 0; slot < ring.slot_count; slot++) {
+            ring.hashes[slot] = export_hash(&slot, sizeof(slot));
+            ring.machines[slot] = slot % machines;
         }
         for (uint8_t i = 0; i < 200; i++) {
             const uint8_t key[] = {RECORD_KIND_SERVER, i};
-            uint16_t slots[TELL_SERVERS_MAX];
+            uint16_t slots[EXPORT_SERVERS_MAX];
             uint32_t used = 0;
-            assert_int_equal(tell_servers_of(tell_ring(tell), key, 2, slots), TELL_COPIES);
+            assert_int_equal(export_ring_owners(&ring, key, 2, slots), EXPORT_COPIES);
             assert_true(slots[0] != slots[1] && slots[0] != slots[2] && slots[1] != slots[2]);
-            for (size_t j = 0; j < TELL_COPIES; j++) {
+            for (size_t j = 0; j < EXPORT_COPIES; j++) {
                 used |= 1u << slots[j] % machines;
             }
             assert_int_equal(__builtin_popcount(used), machines < 3 ? machines : 3);
         }
-        tell_free(tell);
     }
 }
 

@@ -1,4 +1,4 @@
-/* rebuild: what becomes of facts that do not fit together; which servers are told what. */
+/* rebuild: what becomes of facts that do not fit together. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -12,7 +12,6 @@
 #include <cmocka.h>
 
 #include "chunkserver/facts/facts_db.h"
-#include "master/cluster/copies/tell.h"
 #include "master/cluster/rebuild/rebuild_chunks.h"
 #include "master/cluster/rebuild/rebuild_tree.h"
 
@@ -338,142 +337,6 @@ static void no_committed_byte_is_dropped_and_none_that_was_cut_comes_back(void *
     }
 }
 
-/* ---- telling ------------------------------------------------------------------------------- */
-
-#define SERVERS 5u
-
-static struct tell *tell_of(unsigned servers)
-{
-    struct tell *tell;
-    assert_int_equal(tell_new(&tell), GFS_OK);
-    for (uint16_t slot = 0; slot < servers; slot++) {
-        uint8_t uuid[GFS_UUID_BYTES] = {(uint8_t)(slot + 1)};
-        tell_add_server(tell, slot, uuid);
-    }
-    return tell;
-}
-
-static void pass(struct tell *tell, uint64_t stamp)
-{
-    bool up[TELL_SERVERS_MAX];
-    memset(up, 1, sizeof(up));
-    tell_pass_begin(tell, stamp, up);
-    for (uint16_t slot = 0; slot < SERVERS; slot++) {
-        tell_pass_ended(tell, slot);
-    }
-    tell_pass_end(tell);
-}
-
-static size_t key_of(unsigned number, uint8_t ret_key[16])
-{
-    return (size_t)snprintf((char *)ret_key, 16, "I%u", number);
-}
-
-static size_t take_all(struct tell *tell, uint16_t slot, bool is_told)
-{
-    static struct tell_name names[TELL_BATCH_MAX];
-    size_t total = 0, count;
-    while ((count = tell_take(tell, slot, names, TELL_BATCH_MAX)) > 0) {
-        total += count;
-        tell_done(tell, slot, is_told);
-        if (!is_told) {
-            break;
-        }
-    }
-    return total;
-}
-
-static void each_key_has_three_servers_and_each_server_its_share(void **state)
-{
-    struct tell *tell = tell_of(SERVERS);
-    unsigned share[SERVERS] = {0}, moved = 0;
-    struct tell *fewer = tell_of(SERVERS - 1);
-    for (unsigned i = 0; i < 3000; i++) {
-        uint8_t key[16];
-        uint16_t slots[TELL_SERVERS_MAX], before[TELL_SERVERS_MAX];
-        size_t bytes = key_of(i, key);
-        assert_int_equal(tell_servers_of(tell_ring(tell), key, bytes, slots), TELL_COPIES);
-        assert_true(slots[0] != slots[1] && slots[1] != slots[2] && slots[0] != slots[2]);
-        assert_int_equal(tell_servers_of(tell_ring(fewer), key, bytes, before), TELL_COPIES);
-        for (unsigned j = 0; j < TELL_COPIES; j++) {
-            share[slots[j]]++;
-            moved += slots[j] == SERVERS - 1;
-        }
-    }
-    for (unsigned i = 0; i < SERVERS; i++) {
-        assert_in_range(share[i], 1600, 2000);
-    }
-    assert_int_equal(moved, share[SERVERS - 1]); /* the new server's share is all that moves */
-    uint16_t all[TELL_SERVERS_MAX];
-    assert_int_equal(tell_servers_of(tell_ring(tell), (const uint8_t *)"A", 1, all), SERVERS);
-    tell_free(tell);
-    tell_free(fewer);
-}
-
-static void what_was_not_told_waits_again(void **state)
-{
-    struct tell *tell = tell_of(3);
-    uint8_t key[16];
-    size_t bytes = key_of(1, key);
-    tell_note(tell, key, bytes); /* the pass to come tells it */
-    assert_int_equal(tell_waiting(tell), 0);
-    pass(tell, 1);
-    tell_note(tell, key, bytes);
-    tell_note(tell, key, bytes);
-    assert_int_equal(tell_waiting(tell), 3);
-    assert_int_equal(take_all(tell, 0, true), 1);
-    assert_int_equal(take_all(tell, 1, false), 1);
-    assert_int_equal(tell_waiting(tell), 2);
-    assert_int_equal(take_all(tell, 1, true), 1);
-    /* Changed while it is under way: told once more. */
-    struct tell_name name_of[1];
-    assert_int_equal(tell_take(tell, 2, name_of, 1), 1);
-    tell_note(tell, key, bytes);
-    assert_int_equal(tell_take(tell, 2, name_of, 1), 0);
-    tell_done(tell, 2, true);
-    assert_int_equal(tell_take(tell, 2, name_of, 1), 1);
-    tell_free(tell);
-}
-
-static void too_much_to_tell_becomes_a_pass(void **state)
-{
-    struct tell *tell = tell_of(3);
-    pass(tell, 1);
-    for (unsigned i = 0; i <= TELL_WAITING_MAX; i++) {
-        uint8_t key[16];
-        tell_note(tell, key, key_of(i, key));
-    }
-    assert_int_equal(tell_waiting(tell), 0);
-    assert_int_equal(tell_pass_of(tell, 0), 0);
-    pass(tell, 2);
-    assert_int_equal(tell_pass_of(tell, 0), 2);
-    tell_check_pass(tell, 0, 2);
-    assert_int_equal(tell_pass_of(tell, 0), 2);
-    tell_check_pass(tell, 0, 1); /* its disk was changed for an older one */
-    assert_int_equal(tell_pass_of(tell, 0), 0);
-    tell_free(tell);
-}
-
-static void a_server_that_comes_moves_keys_of_all(void **state)
-{
-    struct tell *tell = tell_of(3);
-    uint8_t uuid[GFS_UUID_BYTES] = {77};
-    bool up[TELL_SERVERS_MAX] = {true, true, true, false};
-    pass(tell, 1);
-    tell_add_server(tell, 3, uuid);
-    tell_pass_begin(tell, 2, up);
-    assert_true(tell_pass_has(tell, 0));
-    assert_false(tell_pass_has(tell, 3)); /* not there */
-    tell_pass_drop(tell, 1);
-    tell_pass_ended(tell, 0);
-    tell_pass_ended(tell, 1);
-    tell_pass_end(tell); /* 2 did not say that it knows the end */
-    assert_int_equal(tell_pass_of(tell, 0), 2);
-    assert_int_equal(tell_pass_of(tell, 1), 0);
-    assert_int_equal(tell_pass_of(tell, 2), 0);
-    tell_free(tell);
-}
-
 /* ---- on a chunkserver ---------------------------------------------------------------------- */
 
 static void put_fact(struct facts_db *db, const char *key, const char *value, uint64_t stamp)
@@ -486,7 +349,7 @@ static void put_fact(struct facts_db *db, const char *key, const char *value, ui
     fact.value.len = value != NULL ? strlen(value) : 0;
     fact.gone = value == NULL;
     fact.stamp = stamp;
-    assert_int_equal(facts_db_put(db, list, 1), GFS_OK);
+    assert_int_equal(facts_db_apply(db, &(Gfs__TellRequest){.facts = list, .n_facts = 1}), GFS_OK);
 }
 
 static void older_facts_do_not_replace_newer_ones(void **state)
@@ -559,12 +422,13 @@ static void facts_are_taken_again_when_a_full_disk_has_space(void **state)
     getrlimit(RLIMIT_FSIZE, &usual);
     none = (struct rlimit){0, usual.rlim_max};
     setrlimit(RLIMIT_FSIZE, &none);
-    assert_int_not_equal(facts_db_put(db, facts, 1), GFS_OK);
+    assert_int_not_equal(facts_db_apply(db, &(Gfs__TellRequest){.facts = facts, .n_facts = 1}),
+                         GFS_OK);
     assert_int_not_equal(facts_db_mend(db), GFS_OK);
     assert_int_not_equal(facts_db_mend(db), GFS_OK);
     setrlimit(RLIMIT_FSIZE, &usual);
     assert_int_equal(facts_db_mend(db), GFS_OK);
-    assert_int_equal(facts_db_put(db, facts, 1), GFS_OK);
+    assert_int_equal(facts_db_apply(db, &(Gfs__TellRequest){.facts = facts, .n_facts = 1}), GFS_OK);
     facts_db_close(db);
     snprintf(command, sizeof(command), "rm -rf %s", path);
     assert_int_equal(system(command), 0);
@@ -581,10 +445,6 @@ int main(void)
         cmocka_unit_test(any_facts_make_a_tree),
         cmocka_unit_test(versions_and_lengths_are_the_best_that_is_known),
         cmocka_unit_test(no_committed_byte_is_dropped_and_none_that_was_cut_comes_back),
-        cmocka_unit_test(each_key_has_three_servers_and_each_server_its_share),
-        cmocka_unit_test(what_was_not_told_waits_again),
-        cmocka_unit_test(too_much_to_tell_becomes_a_pass),
-        cmocka_unit_test(a_server_that_comes_moves_keys_of_all),
         cmocka_unit_test(older_facts_do_not_replace_newer_ones),
         cmocka_unit_test(a_torn_write_costs_no_other_facts),
         cmocka_unit_test(facts_are_taken_again_when_a_full_disk_has_space),

@@ -117,7 +117,7 @@ const struct request_type request_orphans = {
 static enum gfs_err apply_rebuild(struct op *op, struct request *request)
 {
     Gfs__RebuildReply *reply = op->reply;
-    if (service_parts(op->service)->inbox != NULL) {
+    if (service_parts(op->service)->export_log != NULL) {
         service_tell_progress(op->service, reply);
     }
     return GFS_OK;

@@ -5,8 +5,9 @@
 #ifndef MASTER_CLUSTER_COPIES_H
 #define MASTER_CLUSTER_COPIES_H
 
+#include "export_log.h"
 #include "master/core/service/core.h"
-#include "telling.h"
+#include "tell_seal.h"
 
 /* ---- service_adopt.c ---- */
 /* True: chunks have got later layouts, and all servers must report again. */
@@ -15,7 +16,7 @@ bool service_adopt_tick(struct service *service);
 bool service_adopt_is_busy(const struct service *service);
 
 /* ---- service_tell.c ---- */
-/* Sets told, waiting and pass. REQUIRES: parts.inbox. */
+/* Sets told, waiting and pass. REQUIRES: parts.export_log. */
 void service_tell_progress(const struct service *service, Gfs__RebuildReply *ret_reply);
 /* True if chunkservers have been sent all durable records and know that the set is complete. */
 bool service_tell_is_done(const struct service *service);

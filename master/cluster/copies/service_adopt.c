@@ -28,7 +28,6 @@
 #include "master/cluster/servers/servers_module.h"
 #include "master/cluster/signin/signin_module.h"
 #include "rebuild.pb-c.h"
-#include "telling.h"
 
 #define ADOPT_CALLS_MAX    4U
 #define ADOPT_CALL_MS      60000U
@@ -435,7 +434,7 @@ static bool is_needed(const struct service *service)
 {
     const struct ns_origin *origin = ns_origin(service_ns(service));
     return origin->kind == NS_ORIGIN_BACKUP && origin->keeps_unknown &&
-           service_parts(service)->inbox != NULL;
+           service_parts(service)->export_log != NULL;
 }
 
 bool service_adopt_is_busy(const struct service *service)
@@ -477,7 +476,7 @@ bool service_adopt_tick(struct service *service)
 
 static enum gfs_err service_adopt_init(struct service *service)
 {
-    if (service_parts(service)->inbox == NULL) {
+    if (service_parts(service)->export_log == NULL) {
         return GFS_OK;
     }
     module_adopt(service)->service = service;

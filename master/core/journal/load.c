@@ -20,6 +20,11 @@ enum gfs_err journal_load(struct kv *kv, enum record_type type, journal_load_fn 
         if (record.key_bytes < prefix_bytes || memcmp(record.key, row.prefix, prefix_bytes) != 0) {
             break;
         }
+        /* The kinds that share only the first byte, such as the export's log, can be large. */
+        if (prefix_bytes == 1 && (row.flags & RECORD_IGNORED) != 0 && record.key_bytes > 1 &&
+            record.key[1] >= RECORD_FIRST_TAG) {
+            break;
+        }
         if ((row.flags & RECORD_IGNORED) == 0 || record_is(type, record.key, record.key_bytes)) {
             record.value = kv_iter_value(iter, &record.value_bytes);
             err = kv_iter_judge(iter, load(arg, &record));

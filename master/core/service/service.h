@@ -46,7 +46,7 @@ struct foreign;
 struct kv;
 struct lineage;
 struct registry;
-struct tell_inbox;
+struct export_log;
 struct token_mint;
 
 /* One of several masters that keep the metadata together. Zeroed: the only one. */
@@ -82,12 +82,12 @@ struct service_parts {
     uint32_t version_offset; /* likewise */
     const char *data_dir;    /* where epochs are kept */
     struct kv *kv; /* what the journal writes to: for service_new and backups; may be NULL */
-    struct tell_inbox *inbox; /* filled by the journal; NULL: chunkservers get no records */
-    struct lineage *lineage;  /* its run has begun; NULL: chunkservers get no marks */
-    struct token_mint *mint;  /* makes tokens for chunkserver access; NULL: no credentials */
-    struct rpc_slow *slow;    /* set by the option slow_request_ms; may be NULL */
-    struct audit *audit;      /* set by the option audit; may be NULL */
-    struct foreign *foreign;  /* chunkservers of another cluster; may be NULL */
+    struct export_log *export_log; /* filled by the journal; NULL: chunkservers get no records */
+    struct lineage *lineage;       /* its run has begun; NULL: chunkservers get no marks */
+    struct token_mint *mint;       /* makes tokens for chunkserver access; NULL: no credentials */
+    struct rpc_slow *slow;         /* set by the option slow_request_ms; may be NULL */
+    struct audit *audit;           /* set by the option audit; may be NULL */
+    struct foreign *foreign;       /* chunkservers of another cluster; may be NULL */
     struct service_group group;
     /* Chunkservers known from this master's time as a follower, taken over; may be NULL. */
     struct registry *registry;

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #define RECORD_ANY_BYTES UINT16_MAX
+#define RECORD_FIRST_TAG 'a' /* a skippable kind without a tag has a lower second byte */
 
 /* Kinds with the same first byte have the same flags. */
 #define RECORD_ACCOUNT_HEAD_BYTES 5U /* the kind, and the uid if it is a user */
