@@ -30,8 +30,9 @@ struct lease_link {
 
 struct lease {
     uint64_t handle;
-    uint32_t version; /* of the round, or granted */
-    uint32_t tried;   /* highest ever asked for */
+    uint32_t version;         /* of the round, or granted */
+    uint32_t tried;           /* highest ever asked for */
+    uint32_t granted_version; /* the highest so far */
     uint32_t from_version;
     uint32_t untracked_version; /* see lease_note_untracked */
     uint32_t frozen_version;    /* see lease_freeze */

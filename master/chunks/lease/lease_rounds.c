@@ -1,12 +1,14 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/base/base.h"
 #include "lease_impl.h"
 
 /* ---- rounds -------------------------------------------------------------------------------- */
 
 static void fail_round(struct lease_table *table, struct lease *lease, enum gfs_err err)
 {
+    assert(lease->state != LEASE_GRANTED && err != GFS_OK);
     lease->state = LEASE_IDLE;
     lease_answer_all(table, lease, err);
 }
@@ -21,14 +23,28 @@ static bool take_version(struct lease_table *table, struct lease *lease)
         table->epoch_wanted = true;
         return false;
     }
+    assert(version > lease->tried && version > lease->from_version);
     lease->version = version;
     lease->tried = version;
+    return true;
+}
+
+static bool has_distinct_members(const struct lease *lease)
+{
+    for (uint8_t i = 1; i < lease->count; i++) {
+        if (lease_lists_slot(lease->members, i, lease->members[i])) {
+            return false;
+        }
+    }
     return true;
 }
 
 /* Asks lease->members for a new version. */
 static void start_raise(struct lease_table *table, struct lease *lease)
 {
+    assert(lease->state != LEASE_GRANTED && lease->state != LEASE_WRITING);
+    assert(lease->count <= LAYOUT_SERVERS_MAX);
+    assert_slow(has_distinct_members(lease));
     if (lease->count == 0) {
         fail_round(table, lease, GFS_ERR_NO_REPLICA);
         return;
@@ -55,6 +71,9 @@ static void start_raise(struct lease_table *table, struct lease *lease)
 
 static void start_grant(struct lease_table *table, struct lease *lease)
 {
+    assert(lease->count > 0 && lease->version == lease->tried);
+    assert(lease->fresh ? lease->version == LEASE_VERSION_FIRST
+                        : lease->state == LEASE_WRITING && lease->durable);
     lease->state = LEASE_GRANTING;
     lease->acked = false;
     struct lease_effect *effect = lease_push_effect(table, lease, LEASE_EFFECT_GRANT);
@@ -98,6 +117,10 @@ static uint32_t members_needed(const struct lease_table *table, const struct lea
 
 static void start_write(struct lease_table *table, struct lease *lease)
 {
+    assert(lease->state == LEASE_RAISING || lease->state == LEASE_RECONCILING);
+    assert(!lease->durable && lease->version == lease->tried);
+    assert(lease->count >= members_needed(table, lease) && lease->count >= lease->least);
+    assert(memchr(lease->bad, true, lease->count) == NULL); /* all hold the same bytes */
     lease->state = LEASE_WRITING;
     struct lease_effect *effect = lease_push_effect(table, lease, LEASE_EFFECT_JOURNAL);
     effect->cut = lease->cut;
@@ -124,6 +147,7 @@ static int find_source(const struct lease *lease)
 /* All members have the version. Those that do not have the bytes get them. */
 static void start_reconcile(struct lease_table *table, struct lease *lease)
 {
+    assert(lease->state == LEASE_RAISING);
     int source = find_source(lease);
     if (source < 0) {
         fail_round(table, lease, GFS_ERR_NO_REPLICA);
@@ -153,6 +177,7 @@ static void start_reconcile(struct lease_table *table, struct lease *lease)
 /* Every member's answer is in: who is left, and is that enough? */
 static bool close_round(struct lease_table *table, struct lease *lease)
 {
+    assert(!has_answer(lease, ANSWER_PENDING) && !has_answer(lease, ANSWER_BUSY));
     bool unclear = has_answer(lease, ANSWER_UNCLEAR);
     keep_members(lease, ANSWER_YES);
     if (lease->count < members_needed(table, lease)) {
@@ -258,6 +283,9 @@ void lease_raised(struct lease_table *table, uint64_t handle, uint32_t version, 
 
 static void grant_done(struct lease_table *table, struct lease *lease, uint64_t now_ms)
 {
+    assert(lease->state == LEASE_GRANTING && lease->durable && lease->acked);
+    assert(lease->version > lease->granted_version);
+    lease->granted_version = lease->version;
     lease->last = false;
     lease->rounds = 0;
     lease->expires_ms = now_ms + table->options.lease_ms;
@@ -304,6 +332,7 @@ void lease_unwritten(struct lease_table *table, uint64_t handle, enum gfs_err er
 /* The primary may hold the grant or not: nobody was told, so the next round goes without it. */
 static void grant_failed(struct lease_table *table, struct lease *lease)
 {
+    assert(lease->count > 0);
     uint16_t primary = lease->members[0];
     bool untouched = lease->fresh && !lease->told;
     lease->count--;
@@ -399,6 +428,7 @@ static bool is_usable(const struct lease_table *table, const struct lease *lease
 static void answer_now(struct lease_table *table, const struct lease *lease,
                        struct lease_waiter *waiter, uint64_t now_ms)
 {
+    assert(lease->durable && lease->version == lease->granted_version);
     struct lease_effect *effect = lease_push_effect(table, lease, LEASE_EFFECT_ANSWER);
     effect->waiter = waiter;
     effect->grant.remaining_ms = (uint32_t)(lease->expires_ms - now_ms);
@@ -406,6 +436,8 @@ static void answer_now(struct lease_table *table, const struct lease *lease,
 
 static void set_round(struct lease *lease, const struct lease_chunk *chunk)
 {
+    assert(lease->state == LEASE_IDLE && lease->cut_waiter == NULL);
+    assert(chunk->count <= LAYOUT_SERVERS_MAX);
     lease->from_version = chunk->version;
     lease->length_bytes = chunk->length_bytes;
     lease->cut = chunk->cut;
@@ -491,6 +523,7 @@ static enum gfs_err leave_for_round(struct lease_table *table, const struct leas
     if (lease == NULL) {
         return GFS_ERR_BUSY;
     }
+    assert(lease->waiters == NULL);
     lease_leave_granted(table, lease);
     set_round(lease, chunk);
     *ret_lease = lease;
@@ -500,6 +533,7 @@ static enum gfs_err leave_for_round(struct lease_table *table, const struct leas
 enum gfs_err lease_cut(struct lease_table *table, const struct lease_chunk *chunk,
                        struct lease_waiter *waiter)
 {
+    assert(waiter != NULL);
     struct lease *lease;
     enum gfs_err err = leave_for_round(table, chunk, &lease);
     if (err != GFS_OK) {

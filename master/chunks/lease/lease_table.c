@@ -108,12 +108,19 @@ struct lease *lease_find_or_add(struct lease_table *table, uint64_t handle)
     return lease;
 }
 
+static void append_granted(struct lease_table *table, struct lease *lease)
+{
+    assert_slow(table->granted == NULL || table->granted->prev->expires_ms <= lease->expires_ms);
+    DL_APPEND(table->granted, lease);
+}
+
 void lease_enter_granted(struct lease_table *table, struct lease *lease)
 {
     assert(lease->state != LEASE_GRANTED && lease->count > 0);
     lease->state = LEASE_GRANTED;
-    DL_APPEND(table->granted, lease);
+    append_granted(table, lease);
     table->granted_count++;
+    assert(table->granted_count <= HASH_COUNT(table->by_handle));
     DL_DELETE(table->ungranted, &lease->ungranted_link);
     lease->member_links = need_memory(lease->count * sizeof(*lease->member_links));
     for (uint8_t i = 0; i < lease->count; i++) {
@@ -135,6 +142,7 @@ void lease_leave_granted(struct lease_table *table, struct lease *lease)
         DL_APPEND(table->ungranted, &lease->ungranted_link);
         DL_DELETE(table->granted, lease);
         table->granted_count--;
+        assert((table->granted_count == 0) == (table->granted == NULL));
         lease->state = LEASE_IDLE;
     }
 }
@@ -146,6 +154,7 @@ void lease_forget(struct lease_table *table, struct lease *lease)
     DL_DELETE(table->ungranted, &lease->ungranted_link);
     HASH_DEL(table->by_handle, lease);
     free(lease);
+    assert(table->by_handle != NULL || (table->waiter_count == 0 && table->granted_count == 0));
 }
 
 bool lease_moving(const struct lease *lease)
@@ -156,6 +165,7 @@ bool lease_moving(const struct lease *lease)
 void lease_add_waiter(struct lease_table *table, struct lease *lease, struct lease_waiter *waiter)
 {
     if (waiter != NULL) {
+        assert(lease->waiter_count < LEASE_CHUNK_WAITERS_MAX);
         LL_PREPEND(lease->waiters, waiter);
         lease->waiter_count++;
         table->waiter_count++;
@@ -165,6 +175,7 @@ void lease_add_waiter(struct lease_table *table, struct lease *lease, struct lea
 void lease_answer_cut(struct lease_table *table, struct lease *lease, enum gfs_err err)
 {
     if (lease->cut_waiter != NULL) {
+        assert(table->waiter_count > lease->waiter_count && (err != GFS_OK || lease->durable));
         struct lease_effect *effect = lease_push_effect(table, lease, LEASE_EFFECT_ANSWER);
         effect->err = err;
         effect->waiter = lease->cut_waiter;
@@ -175,6 +186,8 @@ void lease_answer_cut(struct lease_table *table, struct lease *lease, enum gfs_e
 
 void lease_answer_all(struct lease_table *table, struct lease *lease, enum gfs_err err)
 {
+    assert(err != GFS_OK || (lease->state == LEASE_GRANTED && lease->durable));
+    assert(table->waiter_count >= lease->waiter_count);
     lease_answer_cut(table, lease, err);
     struct lease_waiter *waiter, *tmp;
     LL_FOREACH_SAFE (lease->waiters, waiter, tmp) {
@@ -210,7 +223,7 @@ bool lease_extend(struct lease_table *table, uint64_t handle, uint16_t slot, uin
     }
     lease->expires_ms = now_ms + table->options.lease_ms;
     DL_DELETE(table->granted, lease);
-    DL_APPEND(table->granted, lease);
+    append_granted(table, lease);
     return true;
 }
 
