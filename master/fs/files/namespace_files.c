@@ -1,5 +1,7 @@
 /* What changes a file or directory without touching names: chunks and commits. */
 
+#include <assert.h>
+
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
 #include "save.h"
@@ -46,6 +48,7 @@ uint64_t ns_chunk_family(const struct namespace *ns, const struct chunk *chunk)
 struct chunk *ns_add_chunk(struct namespace *ns, struct inode *file, uint32_t chunk_index,
                            uint64_t handle)
 {
+    assert(!file->is_dir && handle < ns_handle_next(ns));
     struct chunk *chunk = chunkmap_add(ns_chunkmap(ns), handle);
     chunk->version = 1;
     chunk->copies = file->goal;
@@ -228,11 +231,14 @@ static enum gfs_err commit(struct namespace *ns, struct inode *inode, uint64_t l
     for (size_t i = 0; i < chunk_count; i++) {
         struct chunk *chunk = ns_chunk_at(ns, inode, chunks[i].index);
         if (chunks[i].length_bytes > chunk->length_bytes) {
+            assert(chunk->references == 1 && !chunk->truncating); /* no snapshot sees it grow */
             inode_chunk_set_length(ns, chunk, chunks[i].length_bytes);
             record_put_chunk(ns, chunk, changes);
         }
     }
     if (chunk_count > 0 || length > inode->length_bytes) {
+        assert(length >= inode->length_bytes);
+        assert(length == inode->length_bytes || !ns_cutting_forbids(inode, length));
         ns_set_length(ns, inode, length);
         ns_stamp_write(ns, inode, written_ns, now_ms);
         record_put_inode(ns, inode, changes);

@@ -18,6 +18,7 @@
 
 void ns_discard(struct namespace *ns, struct inode *inode, int64_t now_ms, struct changes *changes)
 {
+    assert(inode_parent(ns, inode) == NULL && !inode->anonymous && !inode->has_links);
     if (!inode->orphan && orphan_is_due(ns, inode)) {
         orphan_begin(ns, inode, 0);
     }
@@ -115,6 +116,7 @@ static uint32_t ns_reap_step(struct namespace *ns, int64_t now_ms, struct change
 {
     struct dentry *dentry = *inout_leaf;
     struct inode *leaf = dentry_inode(ns, dentry);
+    assert(!ns_is_populated(leaf) && !dentry->kept && (dentry->parent != 0 || leaf->trash));
     bool stays = leaf->has_links || (!leaf->trash && orphan_is_due(ns, leaf));
     uint32_t chunks = leaf->is_dir || stays ? 0 : leaf->count;
     chunks = chunks < NS_SEGMENT ? chunks : NS_SEGMENT;

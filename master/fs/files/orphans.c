@@ -89,6 +89,7 @@ void orphan_end(struct namespace *ns, struct inode *file)
     if (!file->held) {
         ns_list_remove(ns, &open_file_state(ns)->orphans, file);
     }
+    assert(inode_dentry(ns, file)->left == 0 && inode_dentry(ns, file)->right == 0);
     inode_dentry(ns, file)->since_ms = 0;
     file->orphan = 0;
     file->tmpfile = 0;

@@ -1,6 +1,7 @@
 /* The table of reservations. Layer 5. */
 #include "reservations.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "common/base/base.h"
@@ -65,6 +66,7 @@ void ns_reservation_end(struct namespace *ns, uint64_t inode, uint64_t session, 
     table->bytes -= table->items[at].growth_bytes;
     table->count--;
     memmove(&table->items[at], &table->items[at + 1], (table->count - at) * sizeof(*table->items));
+    assert(table->count > 0 || table->bytes == 0);
 }
 
 uint64_t reservations_bytes(const struct namespace *ns)

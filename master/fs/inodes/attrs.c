@@ -96,6 +96,7 @@ void ns_stamp(struct namespace *ns, struct inode *inode, unsigned times, int64_t
         now = ctime;
         ns->stamp_count = now.extra_ns;
     }
+    assert(ctime.ms != inode->ctime_ms || ctime.extra_ns != inode->ctime_extra_ns); /* ns_change */
     inode->ctime_ms = ctime.ms;
     inode->ctime_extra_ns = ctime.extra_ns;
     if (times == NS_STAMP_DATA && !inode->is_dir) {

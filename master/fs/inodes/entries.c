@@ -124,6 +124,9 @@ static uint32_t entries_adopt(struct namespace *ns, struct inode *dir, const str
                               struct dentry *dentry)
 {
     assert(dir->is_dir && dentry->parent == 0 && !dentry->kept);
+    assert(name->len_bytes > 0 && name->len_bytes <= GFS_NAME_MAX_BYTES);
+    assert_slow(ns->loads || entries_lookup(ns, dir, name) == NULL);
+    assert_slow(!dentry_is_below(ns, inode_dentry(ns, dir), dentry_inode(ns, dentry)->id));
     struct slab *names = &ns->names[entries_name_class(name->len_bytes)];
     uint32_t ref = dentry_ref(ns, dentry);
     uint32_t name_ref = slab_alloc(names);
@@ -245,6 +248,9 @@ void entries_remove(struct namespace *ns, struct dentry *dentry)
     dir_more_at(ns, dir)->subdirectories -= dentry_inode(ns, dentry)->is_dir;
     struct dir_use use = dentry_use(ns, dentry);
     dir_use_take(ns, dir, &use);
+    assert((dir->count == 0) == (dir->first == 0));
+    assert_slow(dir_more_at(ns, dir)->subdirectories <= dir->count);
+    assert_slow(dir->count > 0 || dir_use_at(ns, dir)->inodes == 0);
 }
 
 size_t entries_list(const struct namespace *ns, const struct inode *dir,

@@ -166,6 +166,7 @@ enum gfs_err ns_intern_owner(struct namespace *ns, uint32_t uid, uint32_t gid,
 static void free_owner(struct namespace *ns, uint16_t i)
 {
     struct ns_owner *owner = &ns->owners[i];
+    assert(i != 0 && owner->inode_count == 0);
     uint16_t *link = owner_bucket(ns, owner->uid, owner->gid, owner->acl);
     while (*link != i) {
         assert(*link != 0);
@@ -182,6 +183,7 @@ static void free_owner(struct namespace *ns, uint16_t i)
 
 void ns_hold_owner(struct namespace *ns, uint16_t owner)
 {
+    assert(owner < ns->owner_count);
     ns->owners[owner].inode_count += owner != 0;
 }
 
@@ -204,6 +206,8 @@ void ns_set_owner(struct namespace *ns, struct inode *inode, uint16_t owner)
 
 struct inode *ns_add_inode(struct namespace *ns, uint64_t id, bool is_dir)
 {
+    assert(id != 0);
+    assert_slow(inode_find(ns, id) == NULL);
     uint32_t ref = slab_alloc(&ns->inodes);
     struct inode *inode = inode_at(ns, ref);
     inode->id = id;
@@ -230,6 +234,7 @@ void inode_set_saved(struct namespace *ns, struct inode *inode, uint64_t ref)
 
 void ns_set_length(struct namespace *ns, struct inode *file, uint64_t length_bytes)
 {
+    assert(!file->is_dir && !file->is_view);
     ns->length_bytes += file->saved ? 0 : length_bytes - file->length_bytes;
     const struct dir_use more = {.bytes = length_bytes - file->length_bytes};
     dentry_use_add(ns, inode_dentry(ns, file), &more);
@@ -309,6 +314,7 @@ void dir_use_add(struct namespace *ns, struct inode *dir, const struct dir_use *
         use->directories += more->directories;
         use->linked += more->linked;
         use->retained += more->retained;
+        assert_slow(use->directories <= use->inodes && use->inodes <= UINT32_MAX);
         if (ns->recounted != NULL && ns->recounted->dir == inode_ref(ns, dir)) {
             ns->recounted->changed = true;
         }
@@ -344,6 +350,8 @@ void ns_list_append(struct namespace *ns, struct ns_inode_list *list, struct ino
     struct dentry *dentry = inode_dentry(ns, inode);
     uint32_t ref = dentry_ref(ns, dentry);
     assert(dentry->parent == 0);
+    assert(dentry->left == 0 && dentry->right == 0 && list->first != ref); /* in no list */
+    assert((list->count == 0) == (list->last == 0));
     dentry->left = list->last;
     dentry->right = 0;
     if (list->last != 0) {
@@ -359,6 +367,8 @@ void ns_list_remove(struct namespace *ns, struct ns_inode_list *list, struct ino
 {
     struct dentry *dentry = inode_dentry(ns, inode);
     assert(dentry->parent == 0 && list->count > 0);
+    assert((dentry->left == 0) == (dentry == dentry_at(ns, list->first)));
+    assert((dentry->right == 0) == (dentry == dentry_at(ns, list->last)));
     if (dentry->left != 0) {
         dentry_at(ns, dentry->left)->right = dentry->right;
     } else {

@@ -1,5 +1,6 @@
 #include "inode.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -132,10 +133,12 @@ void inode_chunk_set(struct namespace *ns, struct inode *file, uint32_t chunk_in
         file->count = chunk_index + 1;
     }
     if (!file->has_table) {
+        assert(chunk_index == 0 || chunk_ref == 0);
         file->first = chunk_ref;
         return;
     }
     struct chunk_table *table = slab_at(&ns->tables, file->first);
+    assert(chunk_index / NS_SEGMENT < table->segment_count);
     uint32_t *segment = &table->segments[chunk_index / NS_SEGMENT];
     if (*segment == 0) {
         if (chunk_ref == 0) {
@@ -243,9 +246,8 @@ void ns_cutting_remove(struct namespace *ns, struct inode *file)
     while (end > 0 && ns->cutting[end - 1] != file->id) {
         end--;
     }
-    if (end > 0) {
-        ns->cutting[end - 1] = ns->cutting[--ns->cutting_count];
-    }
+    assert(end > 0);
+    ns->cutting[end - 1] = ns->cutting[--ns->cutting_count];
     file->cutting = 0;
 }
 

@@ -22,6 +22,7 @@ void link_tables_release(struct namespace *ns)
 
 struct dentry *past_dentry(const struct namespace *ns, const struct past *past)
 {
+    assert(past->holds);
     const struct inode *inode = inode_find(ns, past->inode);
     uint32_t i = inode_dentry_count(ns, inode);
     struct dentry *dentry = NULL;
@@ -246,6 +247,7 @@ void link_moved(struct namespace *ns, const struct dentry *dentry)
 static void set_primary(struct namespace *ns, struct link_table *table, uint32_t ref)
 {
     uint64_t bytes = inode_at(ns, table->inode)->length_bytes;
+    assert(dentry_at(ns, ref)->inode == table->inode);
     if (table->primary != ref) {
         dentry_use_add(ns, dentry_at(ns, table->primary), &(struct dir_use){.bytes = -bytes});
         dentry_use_add(ns, dentry_at(ns, ref), &(struct dir_use){.bytes = bytes});
@@ -291,6 +293,7 @@ bool link_sweep_is_due(const struct namespace *ns)
 
 struct link_table *link_sweep_next(struct namespace *ns)
 {
+    assert(link_sweep_is_due(ns));
     struct ns_links *links = &ns->links;
     if (links->sweep_order == 0) {
         links->sweep_at = slab_next_used(&links->tables, links->sweep_at + 1);
@@ -338,6 +341,7 @@ uint32_t link_refresh(struct namespace *ns, struct inode *inode)
     }
     struct link_table *table = inode_links(ns, inode);
     uint32_t steps = check_entries(ns, table) + table->count / LINK_SCAN_STEP;
+    assert(table->unchecked == 0 && table->live <= table->count);
     uint32_t first = 0;
     while (table->live > 0 && table->links[first].state != LINK_LIVE) {
         first++;

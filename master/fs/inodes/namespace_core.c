@@ -191,6 +191,8 @@ void ns_drop_inode(struct namespace *ns, struct inode *inode)
 {
     assert(inode_parent(ns, inode) == NULL && !inode_dentry(ns, inode)->kept && inode->count == 0);
     assert(!inode->has_links && !inode->held && !inode->orphan);
+    assert(!inode->anonymous && !inode->is_view && inode != ns_root(ns));
+    assert(inode->saved || (inode->is_dir ? ns->directories : ns->files) > 0);
     if (inode->is_dir) {
         assert(dir_use_at(ns, inode)->inodes == 0 && dir_use_at(ns, inode)->linked == 0);
         assert(dir_use_at(ns, inode)->retained == 0);
@@ -356,6 +358,7 @@ struct path_name ns_name(const struct namespace *ns, const struct inode *inode)
 /* ---- inodes without a name ----------------------------------------------------------------- */
 void ns_begin_freeing(struct namespace *ns, struct inode *top)
 {
+    assert(!top->anonymous && !top->orphan);
     if (!top->trash) { /* an unfinished clone has the mark from its start */
         link_sweep_request(ns, top);
         top->trash = 1;
@@ -365,6 +368,7 @@ void ns_begin_freeing(struct namespace *ns, struct inode *top)
 
 void ns_cancel_freeing(struct namespace *ns, struct inode *top)
 {
+    assert(top->trash);
     ns_list_remove(ns, &ns->trash.freeing, top);
     top->trash = 0;
     link_sweep_request(ns, top);
@@ -372,6 +376,7 @@ void ns_cancel_freeing(struct namespace *ns, struct inode *top)
 
 void ns_begin_anonymous(struct namespace *ns, struct inode *file, int64_t now_ms)
 {
+    assert(!file->is_dir && !file->anonymous && !file->trash && !file->orphan);
     file->anonymous = 1;
     inode_dentry(ns, file)->seen_ms = now_ms;
     ns_list_append(ns, &ns->anonymous, file);
@@ -379,6 +384,7 @@ void ns_begin_anonymous(struct namespace *ns, struct inode *file, int64_t now_ms
 
 void ns_end_anonymous(struct namespace *ns, struct inode *file)
 {
+    assert(file->anonymous);
     ns_list_remove(ns, &ns->anonymous, file);
     file->anonymous = 0;
     inode_dentry(ns, file)->seen_ms = 0;

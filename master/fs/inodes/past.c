@@ -271,6 +271,7 @@ static void queue_add(struct past_table *table, struct past *past)
     uint32_t ref = slab_ref(&table->slab, past);
     past->prev = table->queue.last;
     past->next = 0;
+    assert(past->prev == 0 || past_ptr(table, past->prev)->seq < past->seq);
     if (past->prev != 0) {
         past_ptr(table, past->prev)->next = ref;
     } else {
@@ -319,6 +320,7 @@ struct past *past_add(struct past_table *table, const struct past *past)
         added->lifetime = past_lifetime_of(added);
     }
     assert(added->seq >= table->next_seq);
+    assert(added->from_ms <= added->to_ms && added->name_bytes <= added->text_bytes);
     table->next_seq = added->seq + 1;
     table->text_bytes += (uint64_t)added->text_bytes + added->by_bytes;
     struct path_name name = past_name(added);
@@ -336,6 +338,7 @@ struct past *past_add(struct past_table *table, const struct past *past)
 
 static void stop_holding(struct past_table *table, struct past *past)
 {
+    assert(past->holds && table->totals.entries > 0);
     strand_remove(&table->by_path, slab_ref(&table->slab, past));
     table->totals.entries--;
     past->holds = false;
@@ -354,6 +357,8 @@ void past_drop(struct past_table *table, struct past *past)
     table->text_bytes -= (uint64_t)past->text_bytes + past->by_bytes;
     free(past->text);
     slab_free(&table->slab, ref);
+    assert(table->totals.entries <= table->slab.used_count);
+    assert(table->queue.first != 0 || (table->by_seq == 0 && table->text_bytes == 0));
 }
 
 void past_let_go(struct past_table *table, struct past *past)

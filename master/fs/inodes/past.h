@@ -19,9 +19,9 @@
  *
  * When records must go early, those of short-lived files go first: see past_victim.
  *
- * Invariants: an entry that is `kept` has one record that holds it, and no name; of one name no two
- * records overlap in time; totals are the sums over the records that hold something and are
- * counted.
+ * Invariants: an entry that is `kept` has one record that holds it, and no name; totals are the
+ * sums over the records that hold something and are counted. The records of one name overlap in
+ * time only after the clock was set back.
  */
 #ifndef MASTER_PAST_H
 #define MASTER_PAST_H

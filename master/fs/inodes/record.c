@@ -262,6 +262,7 @@ void record_put_policy(const struct policy *policy, struct changes *changes)
 static size_t record_name_key(const struct namespace *ns, const struct dentry *dentry,
                               uint8_t key[RECORD_NAME_KEY_BYTES + GFS_NAME_MAX_BYTES])
 {
+    assert(dentry->parent != 0);
     assert(!saved_is_in_use(ns) || saved_may_change_name(ns, dentry));
     struct path_name name = dentry_name(ns, dentry);
     record_set_key(key, RECORD_KIND_NAME, inode_at(ns, dentry->parent)->id);

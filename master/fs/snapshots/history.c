@@ -1,5 +1,6 @@
 #include "history.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "master/fs/inodes/internal.h"
@@ -108,6 +109,7 @@ enum gfs_err history_take(struct namespace *ns, const struct inode *dir, struct 
     if (err != GFS_OK) {
         return err;
     }
+    assert(count_of(history) < GFS_SNAPSHOTS_MAX); /* it must fit a struct saved_span */
     Gfs__SnapshotRecord record = GFS__SNAPSHOT_RECORD__INIT;
     record.name = (ProtobufCBinaryData){name.len_bytes, (uint8_t *)name.data};
     record.number = free_number(ns, numbers);

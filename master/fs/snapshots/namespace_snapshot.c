@@ -98,6 +98,7 @@ static enum gfs_err snapshot_share(struct namespace *ns, struct inode *copy,
         err = chunk->references < CHUNK_REFERENCES_MAX ? inode_chunks_reserve(ns, copy, i)
                                                        : GFS_ERR_TOO_LARGE;
         if (err == GFS_OK) {
+            assert(chunk->references > 0 && inode_chunk_held(ns, copy, i) == 0);
             chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, copy));
             inode_chunk_set(ns, copy, i, inode_chunk_ref(ns, from, i));
             record_put_chunk(ns, chunk, changes);
@@ -203,6 +204,7 @@ enum gfs_err snapshot_add(struct namespace *ns, struct ns_snapshot *snapshot,
         entries_insert(ns, into, &name, inode_dentry(ns, copy));
         record_put_name(ns, inode_dentry(ns, copy), changes);
     } else {
+        assert(snapshot->copy == 0);
         snapshot->copy = copy->id;
     }
     if (has_links) {
@@ -492,7 +494,7 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
                                 const struct ns_resolved *to, int64_t now_ms,
                                 struct changes *changes)
 {
-    assert(snapshot->built);
+    assert(snapshot->built && !snapshot->is_unnamed);
     const struct inode *from = inode_find(ns, snapshot->walk.top);
     struct inode *copy = inode_find(ns, snapshot->copy);
     enum gfs_err err = snapshot_check_target(ns, snapshot->walk.top, to);
@@ -509,6 +511,7 @@ enum gfs_err ns_snapshot_finish(struct namespace *ns, struct ns_snapshot *snapsh
     if (err != GFS_OK) {
         return err;
     }
+    assert(copy->trash && inode_parent(ns, copy) == NULL);
     copy->trash = 0;
     link_sweep_request(ns, copy);
     ns_stamp(ns, copy, NS_STAMP_CTIME, now_ms);
@@ -526,6 +529,7 @@ void ns_snapshot_release(struct namespace *ns, struct ns_snapshot *snapshot)
 {
     struct inode *copy = snapshot->copy != 0 ? inode_find(ns, snapshot->copy) : NULL;
     if (copy != NULL) {
+        assert(copy->trash);
         ns_begin_freeing(ns, copy);
     }
     snapshot->copy = 0;
@@ -575,6 +579,7 @@ enum gfs_err ns_chunk_replace(struct namespace *ns, struct inode *inode, uint32_
     chunk->cut_loses = was.cut_loses;
     chunk->encrypted |= was.encrypted;
     chunk->cuts = was.cuts;
+    assert(chunk->references == 1 && ns_chunk_at(ns, inode, index) == chunk);
     record_put_chunk(ns, chunk, changes);
     ns_put_place(ns, inode, index, changes);
     *ret_chunk = chunk;

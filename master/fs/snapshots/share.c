@@ -88,6 +88,7 @@ static void share_chunks(struct namespace *ns, const struct ns_share *share,
     for (uint32_t i = first_index(share); i < end_index(share); i++) {
         struct chunk *chunk = ns_chunk_at(ns, share->from, i);
         if (chunk != NULL) {
+            assert(chunk->references > 0 && inode_chunk_held(ns, share->to, i) == 0);
             chunkmap_hold(ns_chunkmap(ns), chunk, inode_ref(ns, share->to));
             inode_chunk_set(ns, share->to, i, inode_chunk_ref(ns, share->from, i));
             record_put_chunk(ns, chunk, changes);

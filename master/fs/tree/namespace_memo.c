@@ -75,6 +75,7 @@ static enum past_lifetime lifetime_of(const struct past *past, const struct inod
 void ns_take_name(struct namespace *ns, struct dentry *dentry, struct ns_memo *take_memo, bool keep,
                   int64_t now_ms, struct changes *changes)
 {
+    assert(dentry->parent != 0 && !dentry->kept && (!keep || take_memo->text != NULL));
     if (take_memo->text != NULL && !keep) { /* only the name is remembered, not the path */
         memmove(take_memo->text, take_memo->text + take_memo->text_bytes - take_memo->name_bytes,
                 (size_t)take_memo->name_bytes + take_memo->by_bytes);

@@ -230,6 +230,7 @@ void ns_give_name(struct namespace *ns, struct dentry *dentry, struct inode *dir
                   const struct path_name *name, int64_t now_ms, struct changes *changes)
 {
     struct inode *inode = dentry_inode(ns, dentry);
+    assert(!inode->anonymous && !inode->trash && !inode->orphan && inode != ns_root(ns));
     entries_insert(ns, dir, name, dentry);
     ns_stamp(ns, inode, NS_STAMP_CTIME, now_ms);
     dentry_set_since(dentry, now_ms);
@@ -265,6 +266,7 @@ void ns_displace(struct namespace *ns, const struct ns_resolved *at, struct ns_m
     } else if (is_open) {
         record_put_inode(ns, inode, changes);
     }
+    assert_slow(!keep || past_dentry(ns, dentry_past(ns, dentry)) == dentry);
 }
 
 enum gfs_err ns_publish(struct namespace *ns, struct inode *inode, const struct ns_resolved *at,

@@ -32,6 +32,8 @@ static void forget(struct namespace *ns, struct past *past, int64_t now_ms, stru
         dentry_set_kept(ns, dentry, false);
         (void)ns_release_dentry(ns, dentry, now_ms, changes);
     }
+    const struct past_totals *totals = &trash_state(ns)->past.totals;
+    assert_slow(totals->entries > 0 || (totals->files | totals->directories | totals->bytes) == 0);
 }
 
 static enum gfs_err reserve_forget(struct changes *changes)
@@ -404,6 +406,7 @@ static void take_out(struct namespace *ns, struct dentry *dentry, struct ns_memo
         link_moved(ns, dentry);
     } else if (dentry->kept) {
         struct past *past = dentry_past(ns, dentry);
+        assert(past->holds && past->inode == inode->id);
         dentry_set_kept(ns, dentry, false);
         if (inode->has_links) {
             link_set_order(ns, dentry, link_next_order(ns, inode));
