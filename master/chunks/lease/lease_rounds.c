@@ -120,7 +120,7 @@ static void start_write(struct lease_table *table, struct lease *lease)
     assert(lease->state == LEASE_RAISING || lease->state == LEASE_RECONCILING);
     assert(!lease->durable && lease->version == lease->tried);
     assert(lease->count >= members_needed(table, lease) && lease->count >= lease->least);
-    assert(memchr(lease->bad, true, lease->count) == NULL); /* all hold the same bytes */
+    assert(memchr(lease->bad, 1, lease->count) == NULL); /* all hold the same bytes */
     lease->state = LEASE_WRITING;
     struct lease_effect *effect = lease_push_effect(table, lease, LEASE_EFFECT_JOURNAL);
     effect->cut = lease->cut;
