@@ -25,6 +25,7 @@ CORE_FOLDERS = {
 SHELLS = [
     "master/*/service_*", "master/*/request_*", "master/*_module.h",
     "master/chunks/lease/chunk_viewer.*", "master/chunks/lease/leases.h",
+    "master/chunks/repair/monitor.c",
     "master/chunks/replicas/replicas.h", "master/cluster/replication/replication.h",
     "master/cluster/ca/ca_life.c", "master/cluster/ca/ca_*_requests.c", "master/cluster/ca/issuer*",
     "master/cluster/raft/raft_node*", "master/cluster/raft/raft_store.*",

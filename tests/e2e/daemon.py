@@ -235,6 +235,9 @@ class Daemon:
         """At the end of a test: it is alive, or was stopped by the test, and ends in order."""
         if self.proc is None:
             return None
+        if found := re.search(r"event=audit_found_work.*", tail(self._log_path, 100000)):
+            self.terminate()
+            return f"a worklist of {self.name} has missed a chunk:\n{found[0]}"
         if self.proc.poll() is not None:
             if self.may_be_dead:
                 return None

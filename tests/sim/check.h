@@ -75,4 +75,7 @@ void check_lost(const struct service *service);
 /* The same names, attributes, policies and chunks. */
 void check_same_tree(struct namespace *one, struct namespace *other);
 
+struct service;
+void check_totals(const struct service *service);
+
 #endif

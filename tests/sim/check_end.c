@@ -401,6 +401,7 @@ static void check_replicas(void)
         /* Of what nobody committed to there may be nothing. */
         if (!chunk_released(chunk) && chunk->length_bytes > 0)
             check_chunk_replicas(service, chunk);
+    check_totals(service);
 }
 
 bool check_fades(void)

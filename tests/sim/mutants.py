@@ -27,6 +27,7 @@ from mutants_mounts import MOUNT_MUTANTS
 from mutants_restart import RESTART_MUTANTS
 from mutants_snapshots import SNAPSHOT_MUTANTS
 from mutants_versions import VERSIONS_MUTANTS
+from mutants_worklists import WORKLIST_MUTANTS
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("BUILD", "build")
@@ -187,8 +188,8 @@ MUTANTS = [
      "may_have_lease(snapshot->service, chunk) || ", ""),
     ("a snapshot does not settle writes that are in doubt",
      "master/fs/snapshots/service_snapshot_settle.c", " || may_be_in_doubt(snapshot, chunk)", ""),
-    ("what was not committed shows in a snapshot", "master/chunks/map/chunkmap.c",
-     "            chunk->truncating = 1;\n", ""),
+    ("what was not committed shows in a snapshot", "master/chunks/map/update.c",
+     "chunk->truncating = 1; /* its uncommitted", "/* its uncommitted"),
     ("the watermark moves without a flush", "chunkserver/store/index/store_index.c",
      "        err = kv_flush(index->kv);\n", ""),
     ("a merged block in memory is read after a write", "chunkserver/store/store_backlog.c",
@@ -279,7 +280,8 @@ MUTANTS = [
      "bool copies = wants_copy(cls);", "bool copies = cls < REPAIR_BALANCE;"),
     ("balancing gives up its copies", "master/chunks/repair/repair_run.c",
      "if (cls == REPAIR_WHOLE && copy->cls == REPAIR_BALANCE &&", "if (false &&"),
-    ("balancing never begins", "master/chunks/repair/repair_look.c", "    find_light(repair, view);\n", ""),
+    ("balancing never begins", "master/chunks/repair/repair_look.c",
+     "    repair_queue_set(&repair->queue, chunk->handle, REPAIR_BALANCE);\n", ""),
     ("collection deletes an orphan on its first report", "master/cluster/servers/collect.c",
      "if (ref == 0) {",
      "if (ref == 0 && collect_add(collect, slot, handle, COLLECT_ANY_VERSION) == GFS_OK) {"
@@ -364,6 +366,7 @@ MUTANTS = [
     *RESTART_MUTANTS,
     *SNAPSHOT_MUTANTS,
     *VERSIONS_MUTANTS,
+    *WORKLIST_MUTANTS,
 ]
 # Of a group of masters: tests/sim finds them in clusters with three.
 GROUP_MUTANTS = [

@@ -101,11 +101,14 @@ void __wrap_log_event(enum log_level level, const char *event, const char *fmt, 
     char text[240];
     va_list args;
 
-    if (!sim_is_traced())
+    bool is_failure = strcmp(event, "audit_found_work") == 0;
+    if (!sim_is_traced() && !is_failure)
         return;
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
+    if (is_failure)
+        sim_fail("a worklist has missed a chunk: %s", text);
     sim_trace("log %s %s", event, text);
 }
 

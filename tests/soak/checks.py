@@ -32,12 +32,21 @@ def status(cluster):
     return [problem for problem in report.get("problems", unanswered) if not problem.get("cause")]
 
 
+def logged(machine, word):
+    return [line for path in machine.folder.glob("*.log") for line in
+            path.read_text(errors="replace").splitlines() if word in line]
+
+
+def check_audit(cluster):
+    for machine in cluster.machines():
+        if found := logged(machine, "event=audit_found_work"):
+            raise Wrong(5, "\n".join([f"on {machine}, a worklist has missed chunks", *found[:5]]))
+
+
 def check_daemons(cluster):
     for machine in cluster.machines():
         for crash in machine.crashes():
-            reasons = [line for path in machine.folder.glob("*.log") for line in
-                       path.read_text(errors="replace").splitlines() if "Assertion" in line]
-            raise Wrong(5, "\n".join([f"on {machine}, {crash}", *reasons]))
+            raise Wrong(5, "\n".join([f"on {machine}, {crash}", *logged(machine, "Assertion")]))
 
 
 def follow_advice(cluster, problem):

@@ -113,6 +113,7 @@ class Soak:
         count = current.observe(*cluster.clients) + current.check_library_clients()
         current.check_copies()
         checks.check_replicas(cluster)
+        checks.check_audit(cluster)
         checks.check_health(cluster)
         cluster.say("checked")
         for action in after:

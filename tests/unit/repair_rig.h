@@ -113,8 +113,8 @@ static inline struct chunk *add_chunk(struct rig *rig, uint64_t handle, uint16_t
     assert_int_equal(chunkmap_reserve(&rig->map), GFS_OK);
     struct chunk *chunk = chunkmap_add(&rig->map, handle);
     chunkmap_hold(&rig->map, chunk, 1);
-    chunk->copies = 3;
-    chunk->length_bytes = MIB;
+    chunkmap_set_copies(&rig->map, chunk, 3);
+    chunkmap_set_length(&rig->map, chunk, MIB);
     for (uint16_t i = first; i < end; i++) {
         has(rig, chunk, i, CHUNK_LOCATION_OK);
     }
@@ -135,15 +135,25 @@ static inline enum repair_class class_now(const struct rig *rig, const struct ch
     return verdict.cls;
 }
 
+static inline void look_at(struct rig *rig, const struct repair_view *view,
+                           const struct chunk *chunk)
+{
+    struct repair_verdict verdict;
+    repair_judge(view, chunk, &verdict);
+    (void)repair_offer_move(rig->repair, view, chunk, &verdict);
+    repair_look(rig->repair, view, chunk, true, &verdict);
+}
+
 static inline void look_at_all(struct rig *rig)
 {
     struct repair_view view = view_of(rig);
     struct chunk *chunk;
     uint32_t at = 0;
     while ((chunk = chunkmap_walk(&rig->map, &at)) != NULL) {
-        repair_look(rig->repair, &view, chunk);
+        look_at(rig, &view, chunk);
     }
     repair_round_over(rig->repair, &view);
+    repair_offers_over(rig->repair, &view);
 }
 
 static inline bool next(struct rig *rig, struct repair_effect *ret_effect)

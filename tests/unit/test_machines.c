@@ -223,7 +223,7 @@ static void add_random_chunk(struct rig *rig, uint64_t handle, uint64_t *random_
 {
     struct chunk *chunk = add_chunk(rig, handle, 0, 0);
     chunk->copies = 1 + placement_random(random_state) % 4;
-    chunk->length_bytes = 1u << 30;
+    chunkmap_set_length(&rig->map, chunk, 1u << 30);
     for (uint64_t left = 1 + placement_random(random_state) % 5; left > 0; left--) {
         has(rig, chunk, (uint16_t)(placement_random(random_state) % 4), CHUNK_LOCATION_OK);
     }

@@ -290,21 +290,6 @@ static bool work_is_done(void)
     return service_work_count(rig.service, NULL) == 0;
 }
 
-static struct walk_pause walk_pause;
-
-static void begin_pause(void)
-{
-    walk_pause = service_walk_pause(rig.service);
-    assert_true(service_walk_is_paused(rig.service, walk_pause));
-    assert_in_range(walk_pause.until_ms - loop_now_ms(), 1, 2000);
-    walk_pause.until_ms = UINT64_MAX;
-}
-
-static void check_pause_has_ended(void)
-{
-    assert_false(service_walk_is_paused(rig.service, walk_pause));
-}
-
 static void test_duties_of_servers_do_not_hold_the_loop(void **state)
 {
     Gfs__DrainRequest drain = GFS__DRAIN_REQUEST__INIT;
@@ -327,12 +312,10 @@ static void test_duties_of_servers_do_not_hold_the_loop(void **state)
     assert_int_equal(rig_do(GFS_MSG_END_MAINTENANCE, &end), GFS_OK);
     watch_end("maintenance");
 
-    rig_on_loop(begin_pause);
     watch_begin();
     rpc_client_free(rig.servers[0].rpc);
     rig.servers[0].rpc = NULL;
     wait_for(server_is_down);
-    rig_on_loop(check_pause_has_ended);
     assert_int_equal(rig_do(GFS_MSG_FORGET, &forget), GFS_OK);
     wait_for(work_is_done);
     watch_end("forget");

@@ -21,7 +21,7 @@ static void classes_follow_the_good_copies_left(void **state)
     assert_int_equal(class_now(&rig, chunk), REPAIR_LAST);
     has(&rig, chunk, 0, CHUNK_LOCATION_INCOMING);
     assert_int_equal(class_now(&rig, chunk), REPAIR_LOST);
-    chunk->length_bytes = 0;
+    chunkmap_set_length(&rig.map, chunk, 0);
     assert_int_equal(class_now(&rig, chunk), REPAIR_WHOLE);
     rig_end(&rig);
 }
@@ -232,7 +232,7 @@ static void fullest_goes_first_where_racks_are_alike(void **state)
     rig_begin(&rig, 4);
     struct chunk *chunk = add_chunk(&rig, 1, 0, 4);
     struct chunk *other = add_chunk(&rig, 2, 2, 3);
-    other->length_bytes = 200 * MIB;
+    chunkmap_set_length(&rig.map, other, 200 * MIB);
     look_at_all(&rig);
     struct repair_view view = view_of(&rig);
     assert_int_equal(class_now(&rig, chunk), REPAIR_SURPLUS);
@@ -352,7 +352,7 @@ static uint64_t rate_of_a_minute(struct rig *rig)
     uint64_t bytes = 0, end_ms = rig->now_ms + 60000;
     for (uint64_t i = 1; i <= 5000; i++) {
         struct chunk *chunk = add_chunk(rig, i, (uint16_t)(i % 3), (uint16_t)(i % 3 + 2));
-        chunk->length_bytes = 64 * MIB;
+        chunkmap_set_length(&rig->map, chunk, 64 * MIB);
     }
     look_at_all(rig);
     while (rig->now_ms < end_ms) {
@@ -484,7 +484,7 @@ static void what_nothing_can_be_done_for_does_not_hold_up_the_rest(void **state)
     struct repair_status status;
     rig_begin(&rig, 3);
     struct chunk *hopeless = add_chunk(&rig, 1, 0, 1);
-    hopeless->length_bytes = UINT32_MAX >> 1;
+    chunkmap_set_length(&rig.map, hopeless, UINT32_MAX >> 1);
     for (uint16_t i = 0; i < 3; i++) {
         registry_get(&rig.registry, i)->load.used_bytes = (100ull << 30) - 2 * MIB;
     }

@@ -120,7 +120,7 @@ static void chunks_larger_than_the_margin_come_to_rest(void **state)
     set_capacities(&rig, 1000 * MIB);
     rig.limits.balance_percent = 5;
     for (uint64_t i = 1; i <= 5; i++) {
-        add_chunk(&rig, i, 0, 3)->length_bytes = 64 * MIB;
+        chunkmap_set_length(&rig.map, add_chunk(&rig, i, 0, 3), 64 * MIB);
     }
     assert_in_range(run_to_the_end(&rig), 3, 4);
     for (uint16_t i = 0; i < 4; i++) {

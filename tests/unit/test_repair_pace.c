@@ -30,7 +30,7 @@ static void fill(struct rig *rig, const struct pace *pace)
         uint16_t first = (uint16_t)(rand() % SERVERS);
         uint16_t second = (uint16_t)((first + 1 + (uint16_t)rand() % (SERVERS - 1)) % SERVERS);
         struct chunk *chunk = add_chunk(rig, i, 0, 0);
-        chunk->length_bytes = (uint32_t)pace->chunk_bytes;
+        chunkmap_set_length(&rig->map, chunk, (uint32_t)pace->chunk_bytes);
         for (uint16_t slot = 0, left = 3; slot < SERVERS && left > 0; slot++) {
             if (slot == first || slot == second || left + slot >= SERVERS) {
                 has(rig, chunk, slot, CHUNK_LOCATION_OK);

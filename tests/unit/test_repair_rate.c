@@ -121,7 +121,7 @@ static void balancing_stays_slow_and_yields_to_clients(void **state)
     begin_automatic(&rig, 4);
     rig.limits.balance_percent = 1;
     for (uint64_t handle = 1; handle <= 40; handle++) {
-        add_chunk(&rig, handle, 0, 3)->length_bytes = 64 * MIB;
+        chunkmap_set_length(&rig.map, add_chunk(&rig, handle, 0, 3), 64 * MIB);
     }
     look_at_all(&rig);
     look_at_all(&rig);

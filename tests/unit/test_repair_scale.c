@@ -42,7 +42,7 @@ static void add_chunks(uint32_t count, struct code code)
     uint64_t random_state = 1;
     for (uint64_t handle = 10; handle <= 10ULL * count; handle += 10) {
         struct chunk *chunk = add_chunk(&rig, handle, 0, 0);
-        chunk->length_bytes = 64 * MIB;
+        chunkmap_set_length(&rig.map, chunk, 64 * MIB);
         if (code.data != 0) {
             const struct layout layout = {.first_part = handle + 1,
                                           .striping = {.code = code,
@@ -74,7 +74,7 @@ static void walk(void)
     view.topology = topology_refresh(&cache, &rig.registry, rig.now_ms);
     const struct chunk *chunk;
     for (uint32_t at = 0; (chunk = chunkmap_walk(&rig.map, &at)) != NULL;) {
-        repair_look(rig.repair, &view, chunk);
+        look_at(&rig, &view, chunk);
     }
     repair_round_over(rig.repair, &view);
 }
@@ -124,7 +124,10 @@ static uint64_t run_ms(uint32_t count)
            (unsigned long long)topology_visits(cache) / count);
     assert_int_equal(rig.repair->totals.copies_done, count); /* none was misplaced and moved */
     walk();
-    assert_true(repair_is_idle(rig.repair));
+    for (uint32_t cls = 0; cls < REPAIR_CLASSES; cls++) {
+        assert_int_equal(rig.repair->counted.chunks[cls], 0);
+    }
+    assert_int_equal(rig.repair->counted.awaited + rig.repair->uneven, 0);
     return took_ms;
 }
 
@@ -205,7 +208,7 @@ static void a_late_master_starts_only_copies_of_last_replicas(void **state)
         idle++;
     }
     view.now_ms += 200;
-    repair_look(rig.repair, &view, add_chunk(&rig, 1, idle, idle + 1));
+    look_at(&rig, &view, add_chunk(&rig, 1, idle, idle + 1));
     repair_turn(rig.repair, &view);
     assert_int_equal(rig.repair->running[REPAIR_LAST], 1);
 }
@@ -232,33 +235,6 @@ static void a_full_cluster_is_not_searched_for_each_part(void **state)
     assert_int_equal(topology_visits(cache), 0);
 }
 
-static uint32_t short_gaps(uint32_t most)
-{
-    uint32_t count = 0;
-    view = view_of(&rig);
-    while (count < most && repair_walk_is_urgent(rig.repair, &view, 10)) {
-        count++;
-    }
-    return count;
-}
-
-static void the_walk_hurries_for_one_round_after_a_loss_and_after_the_grace(void **state)
-{
-    rig.limits.grace_ms = GRACE_MS;
-    add_chunks(100, (struct code){0});
-    assert_int_equal(short_gaps(100), 0);
-    lose_rack();
-    assert_int_equal(short_gaps(100), 9);
-    assert_int_equal(short_gaps(100), 0);
-    rig.now_ms += GRACE_MS;
-    assert_int_equal(short_gaps(100), 9);
-
-    rig.registry.servers[LOST]->load.hangs = true;
-    assert_int_equal(short_gaps(2), 2);
-    rig.registry.servers[LOST]->load.hangs = false;
-    assert_int_equal(short_gaps(100), 0);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -272,7 +248,6 @@ int main(void)
         TEST(a_late_master_starts_only_copies_of_last_replicas),
         TEST(a_partial_copy_is_resumed),
         TEST(a_full_cluster_is_not_searched_for_each_part),
-        TEST(the_walk_hurries_for_one_round_after_a_loss_and_after_the_grace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -78,7 +78,7 @@ struct convert_verdict {
 };
 
 struct convert_status {
-    /* Chunks that are not stored as their policy asks, by the last walk over all files. */
+    /* Chunks that are not stored as their policy asks, by the last round of the worklist. */
     uint64_t left_chunks[CONVERT_WAITS], left_bytes[CONVERT_WAITS];
     uint64_t unsafe_chunks; /* likewise: complete, but less safe than their files must be */
     uint32_t running;

@@ -62,17 +62,17 @@ static void fill_reason(struct op *op, const struct convert_status *from, Gfs__C
 
 Gfs__CodingStatus *service_coding_status(struct op *op)
 {
-    const struct replica_counts *counts = service_replica_counts(op->service);
+    const struct coded_totals *totals = &ns_chunkmap(service_ns(op->service))->coded;
     const struct convert_status *from = service_convert_status(op->service);
     Gfs__CodingStatus *status = op_make_message(op, &gfs__coding_status__descriptor);
     if (status == NULL) {
         return NULL;
     }
-    status->coded_chunks = counts->coded_chunks;
-    status->overlay_chunks = counts->overlay_chunks;
-    status->coded_bytes = counts->coded_bytes;
-    status->stored_bytes = counts->stored_bytes;
-    status->saved_bytes = counts->saved_bytes;
+    status->coded_chunks = totals->chunks;
+    status->overlay_chunks = totals->overlay_chunks;
+    status->coded_bytes = totals->bytes;
+    status->stored_bytes = totals->stored_bytes;
+    status->saved_bytes = coded_saved_bytes(*totals);
     for (enum convert_wait wait = 0; wait < CONVERT_WAITS; wait++) {
         status->left_chunks += from->left_chunks[wait];
         status->left_bytes += from->left_bytes[wait];

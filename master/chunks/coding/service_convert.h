@@ -53,10 +53,12 @@ struct service_converts {
     struct convert_status status;
     uint32_t failures;      /* in a row */
     uint64_t hold_until_ms; /* after a failure */
-    /* One walk counts. The other begins jobs, and stands still while there are enough. */
-    struct ns_check census, work;
-    uint64_t census_due_ms;
-    struct walk_pause pause; /* of the census */
+    /* Of each pass over the worklist of inodes. WAITING begins jobs, and stands still while there
+     * are enough. */
+    struct ns_check places[WORKLIST_PASSES];
+    struct ns_marked marked;
+    uint64_t census_due_ms, round_due_ms;
+    bool has_new_work; /* that no round has counted yet */
     uint64_t counted_chunks[CONVERT_WAITS], counted_bytes[CONVERT_WAITS];
     uint64_t progress_ms; /* when a job last succeeded */
     bool is_stalled;
@@ -108,6 +110,7 @@ struct planner {
         uint32_t chunk_count;
         bool is_in_trash, is_hot;
     } file;
+    enum worklist_pass pass;
     struct target target; /* of the last verdict */
     uint32_t marked;      /* chunks and parts that target_require_encryption has changed */
     struct safety_cache plans, other_plans;
@@ -133,11 +136,12 @@ void target_read_file(struct planner *planner, const struct inode *file);
 struct target target_of(struct planner *planner, const struct chunk *chunk);
 /* Whether the chunk is shared, and another file than the planner's is its owner. */
 bool target_is_foreign(const struct planner *planner, const struct chunk *chunk);
-/* Gives the chunk the goal of planner->target, if the metadata may change now. */
-void target_set_goal(const struct planner *planner, const struct chunk *chunk);
+/* Gives the chunk the goal of planner->target, if the metadata may change now. False: it had it. */
+bool target_set_goal(const struct planner *planner, const struct chunk *chunk);
 /* Marks the chunk as `encrypted` if it would not follow the planner's file to encrypting servers
- * otherwise, and if the metadata may change now. REQUIRES: the file has LABEL_ENCRYPTED. */
-void target_require_encryption(struct planner *planner, const struct chunk *chunk);
+ * otherwise, and if the metadata may change now. False: it needed no mark. REQUIRES: the file has
+ * LABEL_ENCRYPTED. */
+bool target_require_encryption(struct planner *planner, const struct chunk *chunk);
 
 /* ---- service_convert_run.c ---- */
 /* Carries out the effects that are due. It may end the job. The caller runs the lease effects. */

@@ -160,19 +160,20 @@ struct target target_of(struct planner *planner, const struct chunk *chunk)
 
 /* ---- goals --------------------------------------------------------------------------------- */
 
-void target_set_goal(const struct planner *planner, const struct chunk *chunk)
+bool target_set_goal(const struct planner *planner, const struct chunk *chunk)
 {
     struct service *service = planner->service;
     uint32_t goal = MIN(planner->target.copies, LAYOUT_SERVERS_MAX);
     bool may_lower = !service_is_starting(service) && service_may_delete(service);
     if (goal == chunk_copies(chunk) || (goal < chunk_copies(chunk) && !may_lower) ||
         service_is_outdated(service) || journal_full(service_journal(service))) {
-        return;
+        return goal != chunk_copies(chunk);
     }
     struct chunk *changed = chunkmap_find(ns_chunkmap(service_ns(service)), chunk->handle);
     if (ns_chunk_set_goal(service_ns(service), changed, goal, service_changes(service)) == GFS_OK) {
         service_save(service);
     }
+    return true;
 }
 
 /* ---- encryption ---------------------------------------------------------------------------- */
@@ -189,20 +190,20 @@ static bool is_known_as_encrypted(const struct planner *planner, const struct ch
     return service_chunk_label(ns, chunk) == LABEL_ENCRYPTED;
 }
 
-void target_require_encryption(struct planner *planner, const struct chunk *chunk)
+bool target_require_encryption(struct planner *planner, const struct chunk *chunk)
 {
     struct service *service = planner->service;
     const struct stripe_set *set = chunk_stripe_set(planner->view.map, chunk);
     if (is_known_as_encrypted(planner, chunk) &&
         (set == NULL ||
          is_known_as_encrypted(planner, stripe_set_part(planner->view.map, set, 0)))) {
-        return;
+        return false;
     }
     /* The mark is permanent and binds the other files too. With too few encrypting servers it would
      * stop their repair, even after the policy is removed. */
     if (service_is_outdated(service) || journal_full(service_journal(service)) ||
         !repair_fits_encrypted_disks(&planner->view, chunk)) {
-        return;
+        return true;
     }
     struct namespace *ns = service_ns(service);
     struct chunk *changed = chunkmap_find(ns_chunkmap(ns), chunk->handle);
@@ -210,6 +211,7 @@ void target_require_encryption(struct planner *planner, const struct chunk *chun
         planner->marked += 1 + (set != NULL ? code_parts(set->code) : 0);
         service_save(service);
     }
+    return true;
 }
 
 void service_convert_policies_changed(struct service *service)

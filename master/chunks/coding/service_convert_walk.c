@@ -9,69 +9,118 @@
 
 #define WALK_MS         100U
 #define WALK_SLICE      4000U
+#define AUDIT_SLICE     200U
 #define MARKS_SLICE     1000U /* records */
 #define STALLED_MS      10000U
 #define RUNNING_MIN     2U
 #define RUNNING_MAX     64U
 #define SERVERS_FOR_ONE 3U /* further job at once */
 
-static bool walk(struct service *service, struct ns_check *place, ns_check_fn *visit)
+static struct worklist *worklist_of(const struct service *service)
 {
-    struct planner planner;
+    return &ns_chunkmap(service_ns(service))->worklists->inodes;
+}
+
+/* True: the pass has ended. */
+static bool run_pass(struct service_converts *converts, enum worklist_pass pass, uint32_t left,
+                     ns_check_fn *visit)
+{
+    const struct namespace *ns = service_ns(converts->service);
+    struct ns_check *place = &converts->places[pass];
     struct inode *root = NULL;
-    planner_init(&planner, service);
-    place->with_trash = true;
-    if (ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
-        ns_check_run(service_ns(service), place, root, WALK_SLICE, visit, &planner)) {
-        return true;
+    struct planner planner;
+    if (ns_inode(ns, NS_ROOT_INODE, &root) != GFS_OK) {
+        return false;
     }
-    *place = (struct ns_check){0};
-    return false;
+    for (planner.service = NULL;; *place = (struct ns_check){0}) {
+        if (place->inode == 0) {
+            place->inode = worklist_next(worklist_of(converts->service), pass);
+            place->with_trash = true;
+        }
+        if (place->inode == 0) {
+            return true;
+        }
+        if (planner.service == NULL) {
+            planner_init(&planner, converts->service);
+            planner.pass = pass;
+        }
+        if (!ns_check_inode(ns, place, root, &left, visit, &planner) ||
+            (pass == WORKLIST_CHANGED &&
+             !ns_mark_entries(ns, place->inode, &converts->marked, &left))) {
+            return false;
+        }
+    }
 }
 
 /* ---- counting ------------------------------------------------------------------------------ */
-static bool is_unsafe(const struct planner *planner, const struct chunk *chunk)
+static bool is_unsafe(const struct planner *planner, const struct chunk *chunk,
+                      const struct repair_health *health)
 {
-    bool needs_encryption = planner->file.policy.label == LABEL_ENCRYPTED;
-    if (planner->file.is_in_trash && !needs_encryption) {
-        return false;
-    }
-    struct repair_health health;
-    repair_health(&planner->view, chunk, &health);
-    if (needs_encryption && repair_is_on_plain_disks(chunk, &health)) {
+    if (planner->file.policy.label == LABEL_ENCRYPTED && repair_is_on_plain_disks(chunk, health)) {
         return true;
     }
     return !planner->file.is_in_trash &&
-           repair_is_unsafe(&planner->view, chunk, &health, planner->file.plan.promised);
+           repair_is_unsafe(&planner->view, chunk, health, planner->file.plan.promised);
 }
 
-static bool count_chunk(void *arg, const struct inode *file, uint32_t index,
-                        const struct chunk *chunk)
+/* Gives the chunk its goal and its mark of encryption. False: it had both. */
+static bool adjust(struct planner *planner, const struct chunk *chunk,
+                   const struct convert_verdict *verdict)
+{
+    bool needs_mark =
+        planner->file.policy.label == LABEL_ENCRYPTED && target_require_encryption(planner, chunk);
+    bool keeps_goal = planner->file.is_in_trash && planner->target.stays;
+    /* Replicas that are about to be coded are not copied first. */
+    const struct layout layout = chunk_layout(planner->view.map, chunk);
+    bool awaits_parts = verdict->kind == CONVERT_ENCODE && layout.first_part == 0 &&
+                        verdict->wait != CONVERT_WAIT_HOT;
+    bool needs_goal = !keeps_goal && layout.replicas > 0 &&
+                      (!awaits_parts || planner->target.copies < chunk_copies(chunk)) &&
+                      target_set_goal(planner, chunk);
+    return needs_mark || needs_goal;
+}
+
+/* A change of a chunk marks only its owner, and a server that goes or comes marks no file. */
+static bool may_get_work(const struct planner *planner, const struct chunk *chunk,
+                         const struct repair_health *health)
+{
+    const struct chunkmap *map = planner->view.map;
+    return chunk->references > 1 ||
+           ns_chunk_owner(service_ns(planner->service), chunk) != planner->file.inode ||
+           !chunk_is_marked_with_parts(map, chunk) || health->under ||
+           health->good.count > chunk_layout(map, chunk).replicas;
+}
+
+static bool examine(void *arg, const struct inode *file, uint32_t index, const struct chunk *chunk)
 {
     struct planner *planner = arg;
     struct service_converts *converts = module_convert(planner->service);
     if (planner->marked >= MARKS_SLICE) {
         return false;
     }
-    chunkmap_claim_parts(ns_chunkmap(service_ns(planner->service)), chunk);
+    struct worklist *list = worklist_of(planner->service);
+    uint32_t ref = converts->places[planner->pass].inode;
+    bool may_be_missed = planner->pass == WORKLIST_AUDIT && worklist_has_missed(list, ref);
     const struct convert_verdict verdict = planner_judge(planner, file, chunk);
-    if (verdict.kind != CONVERT_NOTHING) {
+    struct repair_health health;
+    bool has_work = adjust(planner, chunk, &verdict) || verdict.kind != CONVERT_NOTHING;
+    repair_health(&planner->view, chunk, &health);
+    bool falls_short = is_unsafe(planner, chunk, &health);
+    if (planner->pass == WORKLIST_ROUND && verdict.kind != CONVERT_NOTHING) {
         converts->counted_chunks[verdict.wait]++;
         converts->counted_bytes[verdict.wait] += chunk->length_bytes;
     }
-    if (planner->file.policy.label == LABEL_ENCRYPTED) {
-        target_require_encryption(planner, chunk);
+    converts->counted_unsafe += planner->pass == WORKLIST_ROUND && falls_short;
+    converts->has_new_work |= verdict.kind != CONVERT_NOTHING && verdict.wait == CONVERT_WAIT_TURN;
+    if (planner->pass == WORKLIST_CHANGED && planner->view.label_of != NULL) {
+        chunkmap_mark_for_repair(planner->view.map, chunk);
     }
-    bool keeps_goal = planner->file.is_in_trash && planner->target.stays;
-    /* Replicas that are about to be coded are not copied first. */
-    const struct layout layout = chunk_layout(planner->view.map, chunk);
-    bool awaits_parts = verdict.kind == CONVERT_ENCODE && layout.first_part == 0 &&
-                        verdict.wait != CONVERT_WAIT_HOT;
-    if (!keeps_goal && layout.replicas > 0 &&
-        (!awaits_parts || planner->target.copies < chunk_copies(chunk))) {
-        target_set_goal(planner, chunk);
+    if (may_be_missed && (has_work || falls_short || chunk->references > 1)) {
+        service_audit_report(planner->service, chunk, "conversion");
     }
-    converts->counted_unsafe += is_unsafe(planner, chunk);
+    if (has_work || falls_short || may_get_work(planner, chunk, &health)) {
+        worklist_keep(list, ref);
+    }
     return true;
 }
 
@@ -96,9 +145,7 @@ static void end_census(struct service_converts *converts)
         status->last_err = GFS_OK;
         converts->failures = 0;
     }
-    if (!has_work && status->unsafe_chunks == 0) {
-        converts->pause = service_walk_pause(converts->service);
-    }
+    converts->round_due_ms = loop_now_ms() + worklist_pause_ms(worklist_of(converts->service));
     /* The space that a job has freed shows only after a while. */
     bool is_stalled = convert_is_stalled(worst) && status->running == 0 &&
                       (status->done == 0 || loop_now_ms() - converts->progress_ms >= STALLED_MS);
@@ -138,10 +185,23 @@ static void begin_jobs(struct service_converts *converts)
 {
     bool has_work = converts->status.left_chunks[CONVERT_WAIT_TURN] > 0 ||
                     converts->status.left_chunks[CONVERT_WAIT_FAILING] > 0 ||
-                    converts->counted_chunks[CONVERT_WAIT_TURN] > 0;
+                    converts->has_new_work;
     if (has_work && has_room(converts->service) && loop_now_ms() >= converts->hold_until_ms) {
-        (void)walk(converts->service, &converts->work, convert_chunk);
+        converts->has_new_work = false;
+        converts->has_new_work |= !run_pass(converts, WORKLIST_WAITING, WALK_SLICE, convert_chunk);
     }
+}
+
+static void find_work(struct service_converts *converts)
+{
+    (void)run_pass(converts, WORKLIST_CHANGED, WALK_SLICE, examine);
+    bool is_due = loop_now_ms() >= converts->round_due_ms ||
+                  converts->counted_policy_changes != converts->policy_changes ||
+                  worklist_of(converts->service)->walk_last != 0;
+    if (is_due && run_pass(converts, WORKLIST_ROUND, WALK_SLICE, examine)) {
+        end_census(converts);
+    }
+    (void)run_pass(converts, WORKLIST_AUDIT, AUDIT_SLICE, examine);
 }
 
 static void on_timer(struct loop_timer *timer)
@@ -162,13 +222,11 @@ static void on_timer(struct loop_timer *timer)
     bool is_due = loop_now_ms() >= converts->census_due_ms;
     if (is_due) {
         converts->census_due_ms = loop_now_ms() + WALK_MS;
-        bool is_paused = converts->counted_policy_changes == converts->policy_changes &&
-                         service_walk_is_paused(service, converts->pause);
-        if (!is_paused && !walk(service, &converts->census, count_chunk)) {
-            end_census(converts);
-        }
     }
-    if (is_due || converts->status.done != done) {
+    if ((is_due || converts->status.done != done) && service_follow_servers(service)) {
+        if (is_due) {
+            find_work(converts);
+        }
         begin_jobs(converts);
     }
     converts_wake(converts, converts->census_due_ms);

@@ -105,6 +105,11 @@ static void service_heat_tick(struct service *service)
         service_event(service, change.extra > change.before ? EVENT_CHUNK_HOT : EVENT_CHUNK_COOL,
                       "handle=%016llx reads_s=%u replicas_more=%u",
                       (unsigned long long)change.handle, change.reads_s, change.extra);
+        const struct chunkmap *map = ns_chunkmap(service_ns(service));
+        const struct chunk *chunk = chunkmap_find(map, change.handle);
+        if (chunk != NULL) {
+            chunkmap_mark(map, chunk);
+        }
         module_heat(service)->is_unsaved = true;
     }
     if (module_heat(service)->is_unsaved) {

@@ -38,7 +38,7 @@ enum chunk_location_state {
 };
 #define CHUNK_LOCATION_STATES 4u
 
-/* Read the plain fields freely; write none of them outside chunkmap.c and namespace*.c. */
+/* Read the plain fields freely; write none of them outside this folder and namespace*.c. */
 struct chunk {
     uint64_t handle;
     uint32_t version;
@@ -97,13 +97,27 @@ struct chunk_doubts {
     uint64_t handles[CHUNK_DOUBTS_MAX];
 };
 
-#define CHUNK_DEGRADED_MAX 1024U
+/* The good replicas of live chunks with data on one server, whether it is up or not. */
+struct chunk_usage {
+    uint64_t replicas, bytes;
+};
 
-/* Chunks that have lost a good replica since repair last emptied the list. Further ones are left
- * to its walk. */
-struct chunk_degraded {
-    uint32_t count;
-    uint64_t handles[CHUNK_DEGRADED_MAX];
+/* The live chunks that have parts and data. Holes take no space. */
+struct coded_totals {
+    uint64_t chunks, bytes;
+    uint64_t overlay_chunks;   /* of those */
+    uint64_t stored_bytes;     /* in their parts and overlays; an estimate */
+    uint64_t replicated_bytes; /* that their goals of replicas would take instead */
+};
+
+static inline int64_t coded_saved_bytes(struct coded_totals totals)
+{
+    return (int64_t)totals.replicated_bytes - (int64_t)totals.stored_bytes;
+}
+
+/* Repair examines the chunks, and conversion the inodes. */
+struct chunk_worklists {
+    struct worklist chunks, inodes;
 };
 
 struct chunkmap {
@@ -126,7 +140,10 @@ struct chunkmap {
     uint32_t seen_count;
     struct tally tally; /* of locations */
     struct chunk_doubts doubts;
-    struct chunk_degraded degraded;
+    struct chunk_usage *usage; /* by server */
+    uint32_t usage_count;
+    struct coded_totals coded;
+    struct chunk_worklists *worklists; /* the leader's; NULL: changes are not tracked */
 };
 
 void chunkmap_init(struct chunkmap *map, uint64_t seed);
@@ -221,6 +238,20 @@ bool chunk_find_location(const struct chunkmap *map, const struct chunk *chunk, 
 uint32_t chunk_count_locations(const struct chunkmap *map, const struct chunk *chunk,
                                enum chunk_location_state state);
 
+/* ---- totals and worklists (accounting.c) ---- */
+struct chunk_usage chunkmap_usage(const struct chunkmap *map, uint16_t server);
+/* What one chunk with that layout would add, if it shared its parts with no other. */
+struct coded_totals layout_totals(const struct layout *layout, uint32_t length_bytes,
+                                  uint32_t copies);
+/* Puts the chunk, and the parts or the chunk that it is judged with, on repair's worklist. */
+void chunkmap_mark_for_repair(const struct chunkmap *map, const struct chunk *chunk);
+/* The same, and its owner on conversion's. Every function here that changes a chunk does this. */
+void chunkmap_mark(const struct chunkmap *map, const struct chunk *chunk);
+/* For a change that may affect where the chunks of this file, or below this directory, belong. */
+void chunkmap_mark_inode(const struct chunkmap *map, uint32_t inode_ref);
+/* False: the chunk shares parts, and a change of those may mark only another chunk. */
+bool chunk_is_marked_with_parts(const struct chunkmap *map, const struct chunk *chunk);
+
 /* As in keepers.h. An unknown handle excludes nobody. */
 size_t chunk_keepers(const struct chunkmap *map, const struct chunk *chunk,
                      uint32_t ret_hosts[LAYOUT_SERVERS_MAX]);
@@ -250,6 +281,8 @@ void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const ui
 /* The handle must be new. The chunk has no references yet. */
 struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle);
 void chunkmap_set_version(struct chunkmap *map, struct chunk *chunk, uint32_t version);
+void chunkmap_set_length(struct chunkmap *map, struct chunk *chunk, uint32_t length_bytes);
+void chunkmap_set_copies(struct chunkmap *map, struct chunk *chunk, uint32_t copies);
 /* Once per chunk; family must differ from the chunk's handle. */
 void chunkmap_set_family(struct chunkmap *map, struct chunk *chunk, uint64_t family);
 /* Makes sure that one chunk can be added and given parts by the next functions. */

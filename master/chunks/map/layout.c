@@ -9,12 +9,7 @@
  */
 #include <assert.h>
 
-#include "chunkmap.h"
-
-static struct extension *extension_of(const struct chunkmap *map, const struct chunk *chunk)
-{
-    return chunk->extended ? extensions_get(&map->extensions, chunk->handle) : NULL;
-}
+#include "chunkmap_impl.h"
 
 static struct extension *extend(struct chunkmap *map, struct chunk *chunk)
 {
@@ -25,60 +20,6 @@ static struct extension *extend(struct chunkmap *map, struct chunk *chunk)
     return extensions_add(&map->extensions, chunk->handle);
 }
 
-static uint32_t set_ref(const struct chunkmap *map, const struct chunk *chunk)
-{
-    if (chunk_is_part(chunk)) {
-        return chunk_released(chunk) ? 0 : chunk->owner;
-    }
-    return chunk->extended ? extension_of(map, chunk)->stripe_set : 0;
-}
-
-uint64_t chunk_family(const struct chunkmap *map, const struct chunk *chunk)
-{
-    return chunk->extended ? extension_of(map, chunk)->family : chunk->handle;
-}
-
-uint16_t chunk_codings(const struct chunkmap *map, const struct chunk *chunk)
-{
-    return chunk->extended ? extension_of(map, chunk)->codings : 0;
-}
-
-const struct stripe_set *chunk_stripe_set(const struct chunkmap *map, const struct chunk *chunk)
-{
-    uint32_t ref = set_ref(map, chunk);
-    return ref != 0 ? slab_at(&map->stripe_sets, ref) : NULL;
-}
-
-struct chunk *stripe_set_part(const struct chunkmap *map, const struct stripe_set *set,
-                              uint32_t index)
-{
-    assert(index < code_parts(set->code));
-    struct chunk *part = chunkmap_find(map, set->first_part + index);
-    assert(part != NULL && chunk_is_part(part));
-    return part;
-}
-
-struct layout chunk_layout(const struct chunkmap *map, const struct chunk *chunk)
-{
-    const struct extension *extension = extension_of(map, chunk);
-    if (extension == NULL || extension->stripe_set == 0) {
-        return (struct layout){.replicas = chunk_copies(chunk)};
-    }
-    const struct stripe_set *set = slab_at(&map->stripe_sets, extension->stripe_set);
-    return (struct layout){
-        .replicas = extension->has_overlay ? chunk_copies(chunk) : 0,
-        .first_part = set->first_part,
-        .striping = {.code = set->code,
-                     .length_bytes = set->length_bytes,
-                     .coded_bytes = extension->coded_bytes,
-                     .segment_bytes = striping_segment_bytes(chunk_size_bytes(chunk)),
-                     .filled = extension->filled,
-                     .has_overlay = extension->has_overlay},
-        .hole_blocks = set->hole_blocks,
-    };
-}
-
-/* ---- changes ------------------------------------------------------------------------------- */
 void chunkmap_set_family(struct chunkmap *map, struct chunk *chunk, uint64_t family)
 {
     assert(chunk_family(map, chunk) == chunk->handle && family != chunk->handle);
@@ -156,11 +97,13 @@ static uint32_t add_set(struct chunkmap *map, const struct layout *layout)
                                .length_bytes = layout->striping.length_bytes,
                                .code = layout->striping.code,
                                .hole_blocks = layout->hole_blocks};
+    account_stripe_set(map, set, 1);
     for (uint32_t i = 0; i < code_parts(set->code); i++) {
         struct chunk *part = chunkmap_find(map, set->first_part + i);
         if (part == NULL) {
             part = chunkmap_add_part(map, set->first_part + i);
         }
+        assert(chunk_released(part));
         part->length_bytes = code_part_bytes(set->code, set->length_bytes, i);
         chunkmap_hold(map, part, ref);
     }
@@ -175,9 +118,14 @@ void chunkmap_attach(struct chunkmap *map, struct chunk *chunk, const struct lay
     uint32_t ref = first != NULL ? set_ref(map, first) : 0;
     ref = ref != 0 ? ref : add_set(map, layout);
     struct stripe_set *set = slab_at(&map->stripe_sets, ref);
+    if (set->holder != 0) {
+        chunkmap_mark(map, chunkmap_at(map, set->holder));
+    }
+    account_chunk(map, chunk, -1);
     set->references++;
     set->holder = chunkmap_ref(map, chunk);
     extend(map, chunk)->stripe_set = ref;
+    account_chunk(map, chunk, 1);
     chunkmap_set_overlay(map, chunk, &layout->striping);
 }
 
@@ -188,9 +136,11 @@ void chunkmap_set_overlay(struct chunkmap *map, struct chunk *chunk,
     assert(extension != NULL && extension->stripe_set != 0);
     assert(striping->coded_bytes <= chunk_stripe_set(map, chunk)->length_bytes);
     assert(striping->has_overlay || striping->filled == 0);
+    account_chunk(map, chunk, -1);
     extension->coded_bytes = striping->coded_bytes;
     extension->filled = striping->filled;
     extension->has_overlay = striping->has_overlay;
+    account_chunk(map, chunk, 1);
 }
 
 bool chunkmap_detach(struct chunkmap *map, struct chunk *chunk, struct stripe_set *ret_set)
@@ -201,7 +151,9 @@ bool chunkmap_detach(struct chunkmap *map, struct chunk *chunk, struct stripe_se
     }
     struct stripe_set *set = slab_at(&map->stripe_sets, ref);
     chunkmap_set_overlay(map, chunk, &(struct striping){0});
+    account_chunk(map, chunk, -1);
     extension_of(map, chunk)->stripe_set = 0;
+    account_chunk(map, chunk, 1);
     if (set->holder == chunkmap_ref(map, chunk)) {
         set->holder = 0;
     }
@@ -210,6 +162,7 @@ bool chunkmap_detach(struct chunkmap *map, struct chunk *chunk, struct stripe_se
         return false;
     }
     *ret_set = *set;
+    account_stripe_set(map, set, -1);
     map->part_count -= code_parts(set->code);
     slab_free(&map->stripe_sets, ref);
     return true;
@@ -221,5 +174,6 @@ void chunkmap_claim_parts(struct chunkmap *map, const struct chunk *chunk)
     struct stripe_set *set = ref != 0 ? slab_at(&map->stripe_sets, ref) : NULL;
     if (set != NULL && set->holder == 0) {
         set->holder = chunkmap_ref(map, chunk);
+        chunkmap_mark(map, chunk);
     }
 }

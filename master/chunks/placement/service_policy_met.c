@@ -90,7 +90,7 @@ void service_raise_goal(struct service *service, const struct inode *file, struc
 {
     uint32_t copies = service_copies(service, file);
     if (chunk_copies(chunk) < copies) {
-        /* If memory runs out, the walk of conversion raises it. */
+        /* If memory runs out, conversion raises it. */
         enum gfs_err err =
             ns_chunk_set_goal(service_ns(service), chunk, copies, service_changes(service));
         (void)err;

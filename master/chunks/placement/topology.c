@@ -58,6 +58,13 @@ struct topology *topology_refresh(struct topology **inout_cache, const struct re
     return topology;
 }
 
+void topology_expire(struct topology *topology)
+{
+    if (topology != NULL) {
+        topology->entries.until_ms = 0;
+    }
+}
+
 void topology_free(struct topology *topology)
 {
     free(topology);

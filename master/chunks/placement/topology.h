@@ -20,6 +20,8 @@ struct topology;
  */
 struct topology *topology_refresh(struct topology **inout_cache, const struct registry *registry,
                                   uint64_t now_ms);
+/* The next refresh drops the entries. */
+void topology_expire(struct topology *topology);
 void topology_free(struct topology *topology);
 /* Changes whenever the entries are dropped. 0: there is no cache. */
 uint64_t topology_generation(const struct topology *topology);

@@ -2,10 +2,10 @@
  * repair: which chunks want another replica, or one less, in what order and how fast. Public header
  * of the core of master/chunks/repair. Floor 5, pure.
  *
- * The shell shows it every chunk again and again (a rolling walk, and hints). A chunk that wants
- * something is queued by danger; from there it is taken as servers and rates allow:
+ * The shell shows it the chunks of a worklist (monitor.c). A chunk that wants something is queued
+ * by danger; from there it is taken as servers and rates allow:
  *
- *   seen by the walk -> QUEUED, one list a class
+ *   examined         -> QUEUED, one list a class
  *                         | a source and a target are free
  *                         v
  *                      COPYING   SLICE after SLICE, each paid for from the buckets of source,
@@ -15,7 +15,7 @@
  *                      JOINING   a lease round in which the target takes part as a replica to be
  *                         |      made good: what was written meanwhile is fetched, CRCs are proved
  *                         v
- *                       (gone)   the walk finds the chunk whole, or wanting more
+ *                       (gone)   the chunk is whole, or is queued again
  *
  *   A slice or round that fails parks the chunk for a while; the replica that the target has so far
  *   is incoming, and the next copy goes on there. A chunk that turns out whole is let go at once.
@@ -33,7 +33,7 @@
  * - While a chunk with one good copy is queued or being copied, no chunk with more gets a slice.
  * - Nothing here deletes: a replica is dropped only after a round without it, or when it never was
  *   good.
- * What can fail: memory for the queue; then the walk comes by again.
+ * What can fail: memory for the queue; then the next round queues the chunk.
  */
 #ifndef MASTER_REPAIR_H
 #define MASTER_REPAIR_H
@@ -119,8 +119,6 @@ struct repair_view {
     struct repair_pool pools[REPAIR_POOLS_MAX];
     uint32_t pool_count;
     bool has_old_servers; /* some that are up report no rate */
-    /* Rises when a server fails or is drained, and again when it is no longer waited for. */
-    uint32_t losses;
 };
 void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
                       const struct registry *registry, const struct repair_limits *limits,
@@ -215,20 +213,46 @@ bool repair_awaits_voter(const struct repair_view *view, const struct chunk *chu
 void repair_judge(const struct repair_view *view, const struct chunk *chunk,
                   struct repair_verdict *ret_verdict);
 
-/* ---- the queue ------------------------------------------------------------------------------- */
+/* ---- which chunks to examine again (repair_attention.c) -------------------------------------- */
 
-/* Called by the walk for each chunk. True: it has leftovers. */
-bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk);
-/* Queues the chunk if it lacks replicas, ahead of the walk, which still counts it. */
-void repair_notice(struct repair *repair, const struct repair_view *view,
-                   const struct chunk *chunk);
-/* The walk has seen all chunks: updates each server's fill from its replicas. */
+/* Of live chunks with data. */
+struct replica_counts {
+    uint64_t under_replicated, lost, on_one_machine;
+    uint64_t fragile; /* await repair, and would have no copy to spare without one more machine */
+    uint64_t replicas[CHUNK_LOCATION_STATES]; /* on servers that are up */
+};
+/* Adds the chunk, without its good replicas. False: that was nothing. */
+bool repair_count_replicas(const struct repair_view *view, const struct chunk *chunk,
+                           const struct repair_health *health, struct replica_counts *counts);
+/* True if the chunk is to be copied, trimmed, cleaned or counted. */
+bool repair_has_work(const struct repair_view *view, const struct chunk *chunk,
+                     const struct repair_verdict *verdict);
+/* True if that can come about without a mark of the chunk or a change of the digest. */
+bool repair_may_get_work(const struct repair_view *view, const struct chunk *chunk,
+                         const struct repair_verdict *verdict);
+
+/* Hashes of all that verdicts read of the servers. */
+struct repair_digest {
+    uint64_t members; /* which servers stay, with their racks, machines and labels */
+    uint64_t health;  /* which are up, and have a sound disk */
+    uint64_t targets; /* which can take a misplaced chunk */
+    uint64_t waits;   /* which are waited for; this concerns only waiting chunks */
+};
+struct repair_digest repair_digest(const struct repair_view *view);
+
+/* ---- the queue (repair_look.c) --------------------------------------------------------------- */
+
+/* Queues the chunk as its verdict says, which may become BALANCE. A round counts it too. */
+void repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk,
+                 bool is_in_round, struct repair_verdict *inout_verdict);
+/* Publishes the round's counts, and compares the servers' fill. */
 void repair_round_over(struct repair *repair, const struct repair_view *view);
-/* The last round found nothing to copy, move or wait for. */
-bool repair_is_idle(const struct repair *repair);
-/* Call before each slice of the walk, with its size. True from a loss until the walk has seen every
- * chunk once, or the servers are back. */
-bool repair_walk_is_urgent(struct repair *repair, const struct repair_view *view, uint32_t chunks);
+/* The audit offers every chunk for balancing. True: it is queued. */
+bool repair_offer_move(struct repair *repair, const struct repair_view *view,
+                       const struct chunk *chunk, const struct repair_verdict *verdict);
+void repair_offers_over(struct repair *repair, const struct repair_view *view);
+/* True while balancing waits for more chunks, and is likely to find some. */
+bool repair_wants_offers(const struct repair *repair);
 /* A client waits for the chunk. */
 void repair_hurry(struct repair *repair, uint64_t handle);
 
@@ -339,7 +363,7 @@ struct repair_totals {
 struct repair_status {
     uint64_t queued[REPAIR_CLASSES]; /* chunks, those under way left out */
     uint64_t parked[REPAIR_CLASSES]; /* of them: nothing can be done for them now */
-    /* Of the last round of the walk. */
+    /* Of the last round of the worklist. */
     uint64_t chunks[REPAIR_CLASSES]; /* wanting */
     uint64_t bytes[REPAIR_CLASSES];  /* to be copied for them */
     uint64_t lost, awaited;

@@ -98,15 +98,14 @@ uint32_t repair_slice_bytes(const struct repair_view *view, const struct repair_
 
 struct repair_slot {
     struct repair_bucket source, target;
-    uint32_t reads;          /* copies from it that move data */
-    uint32_t writes;         /* likewise, to it */
-    uint32_t joins;          /* rounds of what was copied to it */
-    uint64_t in_bytes;       /* of copies to it */
-    uint64_t out_bytes;      /* of replicas that go when copies are done */
-    uint64_t live_bytes;     /* of its good replicas, by the last round of the walk */
-    uint64_t counting_bytes; /* by the one under way */
-    uint64_t surplus_bytes, counting_surplus_bytes; /* of those two: about to be trimmed */
-    uint64_t avoid_until_ms;                        /* a copy failed there */
+    uint32_t reads;     /* copies from it that move data */
+    uint32_t writes;    /* likewise, to it */
+    uint32_t joins;     /* rounds of what was copied to it */
+    uint64_t in_bytes;  /* of copies to it */
+    uint64_t out_bytes; /* of replicas that go when copies are done */
+    /* Of replicas that are about to be trimmed, by the last round and by the running one. */
+    uint64_t surplus_bytes, counting_surplus_bytes;
+    uint64_t avoid_until_ms; /* a copy failed there */
 };
 
 enum repair_plan { REPAIR_PLAN_OK, REPAIR_PLAN_BUSY, REPAIR_PLAN_NONE };
@@ -118,7 +117,8 @@ enum repair_plan repair_plan_rebuild(const struct repair_slot *slots,
                                      const struct repair_view *view, const struct chunk *part,
                                      struct repair_copy *copy);
 /* How full it is by the replicas that are there and on their way, in parts of 2^20. */
-uint64_t repair_fill(const struct repair_slot *slot, const struct registry_server *server);
+uint64_t repair_fill(const struct repair_slot *slot, const struct repair_view *view,
+                     const struct registry_server *server);
 /* It takes chunks, and its fill is below `fullest` by more than the margin. */
 bool repair_is_light(const struct repair_slot *slot, const struct repair_view *view,
                      const struct registry_server *server, uint64_t fullest);
@@ -197,16 +197,15 @@ struct repair {
     uint32_t running[REPAIR_CLASSES]; /* of copy_count; those of SURPLUS are the trims */
     uint32_t rounds;                  /* joins and trims that are calling */
     uint64_t turn;
-    uint64_t start_ms;              /* a large cluster starts no copies before this */
-    uint64_t work;                  /* of the present repair_turn, in servers visited */
-    uint32_t losses, losses_before; /* the view's: last seen, and before the walk became urgent */
-    uint64_t urgent_chunks;         /* left to walk */
-    /* Where some servers are light, the walk looks for chunks that could move to these two. */
+    uint64_t start_ms; /* a large cluster starts no copies before this */
+    uint64_t work;     /* of the present repair_turn, in servers visited */
+    /* Where some servers are light, the audit looks for chunks that could move to these two. */
     bool uneven;
     uint16_t lightest;
-    uint16_t light; /* rotates each round: spread or labels may bar the lightest */
+    uint16_t light; /* rotates with each pass: spread or labels may bar the lightest */
+    uint32_t fruitless_passes;
     struct repair_totals totals;
-    /* of the walk: the last round, the one under way */
+    /* of the worklist: the last round, the one under way */
     struct repair_count {
         uint64_t chunks[REPAIR_CLASSES], bytes[REPAIR_CLASSES], lost, awaited;
         uint64_t

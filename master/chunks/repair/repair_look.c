@@ -1,10 +1,12 @@
-/* Counts and queues the chunks that the walk shows to repair. Layer 5. */
+/* Counts and queues the chunks of repair's worklist, and finds chunks to balance. Layer 5. */
+#include <assert.h>
 #include <string.h>
 
 #include "master/chunks/compare/compare.h"
 #include "repair_impl.h"
 
-#define HEAVY_MAX 64U /* chunks to be moved that are known at once */
+#define HEAVY_MAX     64U /* chunks to be moved that are known at once */
+#define FRUITLESS_MAX 4U  /* passes in a row that hurry in vain for such chunks */
 
 const struct repair_copy *repair_copy_of(const struct repair *repair, uint64_t handle)
 {
@@ -34,89 +36,66 @@ static void count_chunk(struct repair *repair, const struct repair_view *view,
     }
     if (verdict->cls == REPAIR_SURPLUS) {
         uint16_t victim = repair_victim(repair->slots, view, chunk);
+        assert(victim != CHUNK_SERVER_MAX);
         repair->slots[victim].counting_surplus_bytes += chunk->length_bytes;
     }
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(view->map, chunk, i);
-        if (location.state == CHUNK_LOCATION_OK) {
-            repair->slots[location.server].counting_bytes += chunk->length_bytes;
-        }
-    }
 }
 
-/* Only chunks that can move get one of the few places in the queue: the others would take them
- * again in every round. Trying two targets, not all, keeps the walk cheap. */
-static bool is_heavy(const struct repair *repair, const struct repair_view *view,
-                     const struct chunk *chunk)
+static bool may_balance(const struct repair *repair, const struct repair_view *view,
+                        const struct chunk *chunk, const struct repair_verdict *verdict)
 {
-    if (!repair->uneven || view->now_ms < view->limits.others_from_ms ||
-        voters_differ(view->voters, chunk->handle)) {
-        return false;
-    }
-    if (repair_queue_has(&repair->queue, chunk->handle)) {
-        return true; /* until the plan, which tries all targets, finds none */
-    }
-    return repair->queue.ready[REPAIR_BALANCE].count < HEAVY_MAX &&
-           (repair_may_move(repair->slots, view, chunk, repair->lightest) ||
-            repair_may_move(repair->slots, view, chunk, repair->light));
+    return repair->uneven && verdict->cls == REPAIR_WHOLE && verdict->wanted > 0 &&
+           chunk->length_bytes > 0 && view->now_ms >= view->limits.others_from_ms &&
+           !voters_differ(view->voters, chunk->handle);
 }
 
-/* Counts what blocks the chunk's missing replicas. True: no server can take even one of them. */
-static bool count_blocked(struct repair *repair, const struct repair_view *view,
-                          const struct chunk *chunk, const struct repair_verdict *verdict)
+void repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk,
+                 bool is_in_round, struct repair_verdict *inout_verdict)
 {
-    if (verdict->missing == 0) {
-        return false;
+    /* It stays queued until the plan, which tries all targets, finds none. */
+    if (may_balance(repair, view, chunk, inout_verdict) &&
+        repair_queue_has(&repair->queue, chunk->handle)) {
+        inout_verdict->cls = REPAIR_BALANCE;
     }
-    struct repair_outlook outlook = repair_outlook(view, chunk, &verdict->health, verdict->missing,
-                                                   &repair->counting.shortages);
-    repair->counting.no_target[verdict->cls] += !outlook.has_target;
-    return !outlook.has_target;
-}
-
-bool repair_look(struct repair *repair, const struct repair_view *view, const struct chunk *chunk)
-{
-    struct repair_verdict verdict;
-    repair_judge(view, chunk, &verdict);
-    if (verdict.cls == REPAIR_WHOLE && chunk->length_bytes > 0 && verdict.wanted > 0 &&
-        is_heavy(repair, view, chunk)) {
-        verdict.cls = REPAIR_BALANCE;
-    }
-    if (!chunk_released(chunk)) {
-        count_chunk(repair, view, chunk, &verdict);
+    if (is_in_round && !chunk_released(chunk)) {
+        count_chunk(repair, view, chunk, inout_verdict);
     }
     /* In the queue, chunks without a target would hold up those that have one. */
-    bool no_target = count_blocked(repair, view, chunk, &verdict);
-    if (repair_find_copy(repair, chunk->handle) == NULL) {
-        repair_queue_set(&repair->queue, chunk->handle, no_target ? REPAIR_WHOLE : verdict.cls);
+    bool has_target = true;
+    if (inout_verdict->missing > 0) {
+        struct shortage_count *shortages =
+            is_in_round ? &repair->counting.shortages : &(struct shortage_count){0};
+        has_target =
+            repair_outlook(view, chunk, &inout_verdict->health, inout_verdict->missing, shortages)
+                .has_target;
+        repair->counting.no_target[inout_verdict->cls] += is_in_round && !has_target;
     }
-    return verdict.leftovers;
+    if (repair_find_copy(repair, chunk->handle) == NULL) {
+        repair_queue_set(&repair->queue, chunk->handle,
+                         has_target ? inout_verdict->cls : REPAIR_WHOLE);
+    }
 }
 
-void repair_notice(struct repair *repair, const struct repair_view *view, const struct chunk *chunk)
+void repair_hurry(struct repair *repair, uint64_t handle)
 {
-    struct repair_verdict verdict;
-    struct shortage_count unused = {0};
-    repair_judge(view, chunk, &verdict);
-    if (verdict.cls <= REPAIR_LOW && verdict.missing > 0 &&
-        repair_find_copy(repair, chunk->handle) == NULL &&
-        repair_outlook(view, chunk, &verdict.health, verdict.missing, &unused).has_target) {
-        repair_queue_set(&repair->queue, chunk->handle, verdict.cls);
-    }
+    repair_queue_front(&repair->queue, handle);
 }
+
+/* ---- balance ------------------------------------------------------------------------------- */
 
 static void find_light(struct repair *repair, const struct repair_view *view)
 {
     const struct registry *registry = view->registry;
-    uint64_t fullest = 0, least = UINT64_MAX;
+    uint64_t fullest = 0;
+    uint64_t least = UINT64_MAX;
     for (size_t i = 0; i < registry->count; i++) {
-        uint64_t fill = repair_fill(&repair->slots[i], registry->servers[i]);
+        uint64_t fill = repair_fill(&repair->slots[i], view, registry->servers[i]);
         if (repair_server_works(registry->servers[i]) && fill > fullest) {
             fullest = fill;
         }
     }
     repair->uneven = false;
-    for (size_t i = 0, first = repair->light + 1u; i < registry->count; i++) {
+    for (size_t i = 0, first = repair->light; i < registry->count; i++) {
         const struct registry_server *server = registry->servers[(first + i) % registry->count];
         const struct repair_slot *slot = &repair->slots[server->slot];
         if (!repair_is_light(slot, view, server, fullest)) {
@@ -126,8 +105,8 @@ static void find_light(struct repair *repair, const struct repair_view *view)
             repair->uneven = true;
             repair->light = server->slot;
         }
-        if (repair_fill(slot, server) < least) {
-            least = repair_fill(slot, server);
+        if (repair_fill(slot, view, server) < least) {
+            least = repair_fill(slot, view, server);
             repair->lightest = server->slot;
         }
     }
@@ -138,41 +117,38 @@ void repair_round_over(struct repair *repair, const struct repair_view *view)
     repair->counted = repair->counting;
     memset(&repair->counting, 0, sizeof(repair->counting));
     for (uint32_t i = 0; i < view->registry->count; i++) {
-        repair->slots[i].live_bytes = repair->slots[i].counting_bytes;
-        repair->slots[i].counting_bytes = 0;
         repair->slots[i].surplus_bytes = repair->slots[i].counting_surplus_bytes;
         repair->slots[i].counting_surplus_bytes = 0;
     }
     find_light(repair, view);
 }
 
-bool repair_is_idle(const struct repair *repair)
+/* Only chunks that can move get one of the few places in the queue. Trying two targets, not all,
+ * keeps the search cheap. */
+bool repair_offer_move(struct repair *repair, const struct repair_view *view,
+                       const struct chunk *chunk, const struct repair_verdict *verdict)
 {
-    uint64_t work = repair->copy_count + repair->counted.awaited + repair->uneven;
-    for (uint32_t cls = 0; cls < REPAIR_CLASSES; cls++) {
-        work += repair->counted.chunks[cls];
+    if (!may_balance(repair, view, chunk, verdict) ||
+        repair->queue.ready[REPAIR_BALANCE].count >= HEAVY_MAX ||
+        repair_find_copy(repair, chunk->handle) != NULL ||
+        (!repair_may_move(repair->slots, view, chunk, repair->lightest) &&
+         !repair_may_move(repair->slots, view, chunk, repair->light))) {
+        return false;
     }
-    return work == 0;
+    repair_queue_set(&repair->queue, chunk->handle, REPAIR_BALANCE);
+    repair->fruitless_passes = 0;
+    return true;
 }
 
-bool repair_walk_is_urgent(struct repair *repair, const struct repair_view *view, uint32_t chunks)
+void repair_offers_over(struct repair *repair, const struct repair_view *view)
 {
-    /* After a start, the walk queues nothing until the servers have reported. */
-    uint32_t losses = view->now_ms >= view->limits.last_from_ms ? view->losses : 0;
-    if (repair->urgent_chunks == 0) {
-        repair->losses_before = repair->losses;
-    }
-    if (losses <= repair->losses_before) {
-        repair->urgent_chunks = 0;
-    } else if (losses > repair->losses) {
-        repair->urgent_chunks = view->map->chunks.used_count;
-    }
-    repair->losses = losses;
-    repair->urgent_chunks -= min_u64(repair->urgent_chunks, chunks);
-    return repair->urgent_chunks > 0;
+    repair->fruitless_passes = repair->uneven ? repair->fruitless_passes + 1 : 0;
+    repair->light++;
+    find_light(repair, view);
 }
 
-void repair_hurry(struct repair *repair, uint64_t handle)
+bool repair_wants_offers(const struct repair *repair)
 {
-    repair_queue_front(&repair->queue, handle);
+    return repair->uneven && repair->fruitless_passes < FRUITLESS_MAX &&
+           repair->queue.ready[REPAIR_BALANCE].count < HEAVY_MAX;
 }

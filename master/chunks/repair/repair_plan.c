@@ -29,9 +29,10 @@ static uint64_t share_of(const struct registry_server *server, uint64_t bytes)
     return bytes / ((server->load.capacity_bytes >> 20) + 1);
 }
 
-uint64_t repair_fill(const struct repair_slot *slot, const struct registry_server *server)
+uint64_t repair_fill(const struct repair_slot *slot, const struct repair_view *view,
+                     const struct registry_server *server)
 {
-    uint64_t bytes = slot->live_bytes + slot->in_bytes;
+    uint64_t bytes = chunkmap_usage(view->map, server->slot).bytes + slot->in_bytes;
     return share_of(server, bytes > slot->out_bytes ? bytes - slot->out_bytes : 0);
 }
 
@@ -109,7 +110,7 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
         .writes = slot->writes,
         .debt_ms = repair_bucket_debt_ms(&slot->target, rate, view->now_ms),
         .reads = slot->reads,
-        .fill = repair_fill(slot, server),
+        .fill = repair_fill(slot, view, server),
     };
     if (!chunk_is_part(chunk)) {
         return true;
@@ -306,7 +307,7 @@ find_relieved(const struct repair_slot *slots, const struct repair_view *view,
     uint64_t after = rank.fill + share_of(to, (uint64_t)subject->chunk->length_bytes * 3 / 2);
     for (uint32_t i = 0; i < staying->count; i++) {
         const struct registry_server *server = staying->servers[i];
-        uint64_t fill = repair_fill(&slots[server->slot], server);
+        uint64_t fill = repair_fill(&slots[server->slot], view, server);
         /* Else a server looks too full between a move and its trim, and a chunk too many leaves. */
         uint64_t surplus = share_of(server, slots[server->slot].surplus_bytes);
         fill -= surplus < fill ? surplus : fill;
@@ -332,7 +333,7 @@ bool repair_is_light(const struct repair_slot *slot, const struct repair_view *v
                      const struct registry_server *server, uint64_t fullest)
 {
     return view->limits.balance_percent < 100 && registry_takes_chunks(server) && !server->slow &&
-           repair_fill(slot, server) + margin(view) < fullest;
+           repair_fill(slot, view, server) + margin(view) < fullest;
 }
 
 enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct repair_view *view,
@@ -367,8 +368,9 @@ enum repair_plan repair_plan_move(const struct repair_slot *slots, const struct 
 /* ---- one too many -------------------------------------------------------------------------- */
 
 /* Should the replica on `one` be dropped before that on `other`? */
-static bool goes_first(const struct repair_slot *slots, const struct subject *subject,
-                       const struct registry_server *one, const struct registry_server *other)
+static bool goes_first(const struct repair_slot *slots, const struct repair_view *view,
+                       const struct subject *subject, const struct registry_server *one,
+                       const struct registry_server *other)
 {
     const struct spread *staying = &subject->verdict.health.staying;
     if (spread_has(staying, one) != spread_has(staying, other)) {
@@ -385,7 +387,8 @@ static bool goes_first(const struct repair_slot *slots, const struct subject *su
     if (one->slow != other->slow) {
         return one->slow;
     }
-    return repair_fill(&slots[one->slot], one) > repair_fill(&slots[other->slot], other);
+    return repair_fill(&slots[one->slot], view, one) >
+           repair_fill(&slots[other->slot], view, other);
 }
 
 uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view *view,
@@ -398,7 +401,7 @@ uint16_t repair_victim(const struct repair_slot *slots, const struct repair_view
     for (uint32_t i = 0; i < good->count; i++) {
         const struct registry_server *server = good->servers[i];
         if (repair_server_works(server) &&
-            (victim == NULL || goes_first(slots, &subject, server, victim))) {
+            (victim == NULL || goes_first(slots, view, &subject, server, victim))) {
             victim = server;
         }
     }

@@ -131,7 +131,7 @@ static void add(struct repair_queue *queue, uint64_t handle, enum repair_class c
 {
     if (!make_room(queue, cls) || slab_reserve(&queue->entries, 1) != GFS_OK ||
         index_reserve(&queue->by_handle, 1) != GFS_OK) {
-        return; /* the walk comes by again */
+        return; /* the next round queues it */
     }
     uint32_t ref = slab_alloc(&queue->entries);
     struct repair_entry *entry = at(queue, ref);

@@ -77,7 +77,7 @@ static void begin_join(struct repair *repair, struct repair_copy *copy)
     copy->state = REPAIR_JOINING;
 }
 
-/* It is over. The walk comes by the chunk again; `cls` is what it is now. */
+/* `cls` is what the chunk is now. */
 static void end_copy(struct repair *repair, struct repair_copy *copy, enum repair_class cls)
 {
     uint64_t handle = copy->handle;

@@ -105,14 +105,6 @@ static void add_server(struct repair_view *view, const struct registry_server *s
     }
 }
 
-static uint32_t losses_of(const struct repair_view *view, const struct registry_server *server)
-{
-    if (server->up) {
-        return server->duty == REGISTRY_DRAINING || registry_is_failing(server);
-    }
-    return repair_is_awaited(view, server) ? server->duty != REGISTRY_MAINTENANCE : 2;
-}
-
 void repair_view_assume_down(struct repair_view *view, const bool *down)
 {
     view->assumed_down = down;
@@ -120,10 +112,8 @@ void repair_view_assume_down(struct repair_view *view, const bool *down)
     view->pools[1] = (struct repair_pool){.label = LABEL_ENCRYPTED};
     view->pool_count = 2;
     view->has_old_servers = false;
-    view->losses = 0;
     for (size_t i = 0; i < view->registry->count; i++) {
         const struct registry_server *server = view->registry->servers[i];
-        view->losses += losses_of(view, server);
         /* Among many servers, one has often just registered, and has sent no rate yet. */
         bool is_new = !server->load.counts && view->registry->count > TOPOLOGY_SMALL_SERVERS;
         view->has_old_servers |=

@@ -1,7 +1,7 @@
 /*
- * Carries out master/chunks/repair's decisions: feeds it the chunks, sends CLONE_CHUNK, and runs
- * the rounds that turn copies into replicas and drop surplus replicas. One timer drives it all, so
- * repair runs at most once per turn of the loop, however many events arrive.
+ * Carries out master/chunks/repair's decisions: sends CLONE_CHUNK, and runs the rounds that turn
+ * copies into replicas and drop surplus replicas. One timer drives it all, so repair runs at most
+ * once per turn of the loop, however many events arrive.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,11 +17,7 @@
 #include "service_build.h"
 #include "service_view.h"
 
-#define WALK_SLICE       2000u
-#define WALK_GO_ON_MS    10u
-#define WALK_URGENT_MS   1u
-#define WALK_VISITS_MAX  20000u /* servers that a slice tries for missing parts */
-#define WALK_AGAIN_MS    100u
+#define OUTDATED_MS      100u
 #define EFFECTS_A_TURN   16u
 #define SLICE_TIMEOUT_MS 20000u
 
@@ -29,9 +25,6 @@ struct service_repair {
     struct service *service;
     struct repair *core;
     struct loop_timer timer;
-    struct loop_timer walk;
-    uint32_t walk_at;
-    struct walk_pause pause;
     struct service_view view;
 };
 
@@ -346,7 +339,7 @@ static void on_timer(struct loop_timer *timer)
         return;
     }
     if (service_is_outdated(service)) {
-        loop_timer_arm(&self->timer, WALK_AGAIN_MS);
+        loop_timer_arm(&self->timer, OUTDATED_MS);
         return;
     }
     service_repair_view(service, &view);
@@ -359,82 +352,6 @@ static void on_timer(struct loop_timer *timer)
     }
     service_run_effects(service);
     loop_timer_arm(&self->timer, due_ms > view.now_ms ? due_ms - view.now_ms : 1);
-}
-
-/* Deletes stale, corrupt and partial replicas on servers that are up. Called for chunks that have
- * enough good replicas, or need none. */
-static void clean(struct service *service, struct chunk *chunk)
-{
-    const struct chunkmap *map = ns_chunkmap(service_ns(service));
-    if (lease_is_moving(service_leases(service), chunk->handle) ||
-        service_settle_is_wanted(service, chunk->handle) ||
-        repair_copy_of(module_repair(service)->core, chunk->handle) != NULL) {
-        return;
-    }
-    for (uint32_t i = chunk->location_count; i-- > 0;) {
-        struct chunk_location location = chunk_location(map, chunk, i);
-        if ((location.state != CHUNK_LOCATION_OK || !chunk_has_replicas(map, chunk)) &&
-            registry_is_up(service_registry(service), location.server) &&
-            !lease_has_member(service_leases(service), chunk->handle, location.server)) {
-            service_delete_replica(service, chunk, location.server);
-        }
-    }
-}
-
-/* True if a round is running or about to start, which may change what the chunk needs. */
-static bool is_moving(const struct service *service, const struct chunk *chunk)
-{
-    return lease_is_moving(service_leases(service), chunk->handle) ||
-           service_settle_is_likely(service, chunk->handle);
-}
-
-/* In a large cluster the walk would take minutes to reach them. */
-static void queue_degraded(struct service_repair *self, const struct repair_view *view)
-{
-    struct chunk_degraded *degraded = &ns_chunkmap(service_ns(self->service))->degraded;
-    uint64_t visits_max = topology_visits(view->topology) + WALK_VISITS_MAX;
-    for (uint32_t i = degraded->count; i-- > 0 && topology_visits(view->topology) < visits_max;) {
-        const struct chunk *chunk = chunkmap_find(view->map, degraded->handles[i]);
-        if (chunk != NULL && is_moving(self->service, chunk)) {
-            continue;
-        }
-        if (chunk != NULL) {
-            repair_notice(self->core, view, chunk);
-        }
-        degraded->handles[i] = degraded->handles[--degraded->count];
-    }
-}
-
-static void on_walk(struct loop_timer *timer)
-{
-    struct service_repair *self = container_of(timer, struct service_repair, walk);
-    struct service *service = self->service;
-    struct repair_view view;
-    if (service_walk_is_paused(service, self->pause)) {
-        loop_timer_arm(&self->walk, WALK_AGAIN_MS);
-        return;
-    }
-    service_repair_view(service, &view);
-    uint64_t next_ms =
-        repair_walk_is_urgent(self->core, &view, WALK_SLICE) ? WALK_URGENT_MS : WALK_GO_ON_MS;
-    uint64_t visits_max = topology_visits(view.topology) + WALK_VISITS_MAX;
-    for (uint32_t i = 0; i < WALK_SLICE && topology_visits(view.topology) < visits_max; i++) {
-        struct chunk *chunk = chunkmap_walk(view.map, &self->walk_at);
-        if (chunk == NULL) {
-            self->walk_at = 0;
-            repair_round_over(self->core, &view);
-            if (repair_is_idle(self->core)) {
-                self->pause = service_walk_pause(service);
-            }
-            next_ms = WALK_AGAIN_MS;
-            break;
-        }
-        if (!is_moving(service, chunk) && repair_look(self->core, &view, chunk)) {
-            clean(service, chunk);
-        }
-    }
-    queue_degraded(self, &view);
-    loop_timer_arm(&self->walk, next_ms);
 }
 
 struct repair *service_repair_core(const struct service *service)
@@ -456,11 +373,7 @@ static enum gfs_err service_repair_init(struct service *service)
         err = loop_timer_init(&self->timer, service_loop(service), on_timer);
     }
     if (err == GFS_OK) {
-        err = loop_timer_init(&self->walk, service_loop(service), on_walk);
-    }
-    if (err == GFS_OK) {
         loop_timer_arm(&self->timer, 1);
-        loop_timer_arm(&self->walk, 1);
     }
     return err;
 }
@@ -468,7 +381,6 @@ static enum gfs_err service_repair_init(struct service *service)
 static void service_repair_stop(struct service *service)
 {
     loop_timer_release(&module_repair(service)->timer);
-    loop_timer_release(&module_repair(service)->walk);
 }
 
 static void service_repair_free(struct service *service)

@@ -31,9 +31,9 @@ static enum gfs_err apply_statfs(struct op *op, struct request *request)
     reply->servers_up = (uint32_t)service_registry(service)->up_count;
     reply->servers_down = (uint32_t)(registry_known_count(service_registry(service)) -
                                      service_registry(service)->up_count);
-    reply->under_replicated = service_replica_counts(service)->under_replicated;
-    reply->lost = service_replica_counts(service)->lost;
-    reply->on_one_host = service_replica_counts(service)->on_one_machine;
+    reply->under_replicated = service_replica_counts(service).under_replicated;
+    reply->lost = service_replica_counts(service).lost;
+    reply->on_one_host = service_replica_counts(service).on_one_machine;
     reply->unsafe_chunks = service_convert_status(service)->unsafe_chunks;
     registry_count_machines(service_registry(service), &reply->hosts_up, &reply->hosts_down);
     reply->memory_bytes = counters.memory_bytes;

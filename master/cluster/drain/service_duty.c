@@ -378,12 +378,12 @@ static void start_forget(struct op *op, struct request *request)
         op_fail(op, GFS_ERR_UNSAFE, 0,
                 "it has not reported since the master started, and the other replicas are not "
                 "counted yet; try again later, or use --force");
-    } else if (!server->known && service_replica_counts(service)->lost > 0) {
+    } else if (!server->known && service_replica_counts(service).lost > 0) {
         char detail[sizeof(op->detail)];
         snprintf(detail, sizeof(detail),
                  "%llu chunks have no replica now, and it may have some: it has not registered "
                  "since the master started; use --force to proceed anyway",
-                 (unsigned long long)service_replica_counts(service)->lost);
+                 (unsigned long long)service_replica_counts(service).lost);
         op_fail(op, GFS_ERR_UNSAFE, 0, detail);
     } else {
         service_last_begin(op, keeps_without, do_forget);

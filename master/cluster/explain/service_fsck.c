@@ -87,7 +87,7 @@ static bool fsck_files(struct fsck *fsck, const Gfs__CheckPlace *from)
     struct ns_check place = {.inode = from->inode, .chunk = from->chunk};
     place.with_trash = inode_id(fsck->top) == NS_ROOT_INODE &&
                        service_user(op->request).ids == NULL &&
-                       (service_replica_counts(op->service)->lost > 0 ||
+                       (service_replica_counts(op->service).lost > 0 ||
                         service_convert_status(op->service)->unsafe_chunks > 0);
     fsck->reply->found = op_alloc(op, FSCK_FOUND_MAX, sizeof(Gfs__CheckedChunk *));
     if (fsck->reply->found == NULL) {

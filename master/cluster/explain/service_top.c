@@ -179,8 +179,8 @@ static enum gfs_err apply_top(struct op *op, struct request *request)
     reply->journal_commits = stat.commits;
     reply->journal_bytes = stat.bytes;
     service_count_replicas(service);
-    reply->under_replicated = service_replica_counts(service)->under_replicated;
-    reply->lost = service_replica_counts(service)->lost;
+    reply->under_replicated = service_replica_counts(service).under_replicated;
+    reply->lost = service_replica_counts(service).lost;
     return GFS_OK;
 }
 

@@ -273,7 +273,7 @@ void service_pairs_describe(struct op *op, const struct pair *pair, bool hides_p
     ret_info->is_late = ret_info->lag_s > service_options(op->service)->replication_max_lag_s;
     ret_info->is_joined = pair->record->credential.len > 0;
     ret_info->is_served = service_pairs_is_served(op->service, pair);
-    ret_info->has_lost_chunks = service_replica_counts(op->service)->lost > 0;
+    ret_info->has_lost_chunks = service_replica_counts(op->service).lost > 0;
     ret_info->is_peer_demoted =
         pair->peer_own != 0 && pair->peer_own != pair->record->state->common;
     if (!hides_paths) {

@@ -75,7 +75,7 @@ static void each_replica(FILE *out, const char *name, const struct figures *from
     };
     for (size_t i = 0; i < CHUNK_LOCATION_STATES; i++) {
         labelled_value(out, name, "state", names[i],
-                       service_replica_counts(from->service)->replicas[i]);
+                       service_replica_counts(from->service).replicas[i]);
     }
 }
 

@@ -117,7 +117,7 @@ uint32_t slab_alloc(struct slab *slab)
     return ref;
 }
 
-static bool slab_is_used(const struct slab *slab, uint32_t ref)
+bool slab_is_used(const struct slab *slab, uint32_t ref)
 {
     uint32_t bit = ref & (SLAB_BLOCK_ITEMS - 1);
     return (slab->used[ref >> SLAB_BLOCK_SHIFT][bit / 8] >> (bit % 8)) & 1;

@@ -33,6 +33,8 @@ enum gfs_err slab_reserve(struct slab *slab, uint32_t count) GFS_MUST_CHECK;
 /* Zeroed. After slab_reserve. */
 uint32_t slab_alloc(struct slab *slab);
 void slab_free(struct slab *slab, uint32_t ref);
+/* REQUIRES: the reference was handed out at some time. */
+bool slab_is_used(const struct slab *slab, uint32_t ref);
 /* The first used reference >= ref; 0 when there is none. */
 uint32_t slab_next_used(const struct slab *slab, uint32_t ref);
 uint64_t slab_memory_bytes(const struct slab *slab);

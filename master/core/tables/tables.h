@@ -11,5 +11,6 @@
 #include "record_kind.h"
 #include "records.h"
 #include "slab.h"
+#include "worklist.h"
 
 #endif

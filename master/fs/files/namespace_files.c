@@ -36,6 +36,7 @@ bool ns_chunk_adopt(const struct namespace *ns, const struct inode *inode, struc
         return false;
     }
     chunk->owner = ref;
+    chunkmap_mark(ns_chunkmap(ns), chunk);
     chunk->truncating = 1; /* not stored: a restart assumes the only holder made it */
     return true;
 }

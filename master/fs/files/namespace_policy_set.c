@@ -31,6 +31,9 @@ enum gfs_err policy_copy(struct namespace *ns, const struct inode *from, struct 
 static void policy_set_one(const struct namespace *ns, struct inode *dir, struct policy *policy,
                            const struct policy_change *change)
 {
+    if (policy_is_about_safety(change->key)) {
+        inode_mark(ns, dir);
+    }
     if (change->key == POLICY_GOAL) {
         bool is_root = dir == ns_root(ns);
         uint32_t above = is_root ? ns_options(ns)->goal_default : 0;

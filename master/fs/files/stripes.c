@@ -142,6 +142,7 @@ enum gfs_err ns_chunk_require_encryption(struct namespace *ns, struct chunk *chu
         record_put_chunk(ns, part, changes);
     }
     chunk->encrypted = 1;
+    chunkmap_mark(ns_chunkmap(ns), chunk);
     record_put_chunk(ns, chunk, changes);
     return GFS_OK;
 }

@@ -96,7 +96,7 @@ enum gfs_err image_fill_chunk(struct image *image, struct chunk *chunk,
         return GFS_OK; /* its length follows from that of its stripe set */
     }
     inode_chunk_set_length(image->ns, chunk, stored->length);
-    chunk->copies = stored->goal;
+    chunkmap_set_copies(map, chunk, stored->goal);
     chunk->truncating = stored->truncating;
     chunk->cut_loses = stored->cut_loses;
     chunk->cuts = (uint16_t)stored->cuts;

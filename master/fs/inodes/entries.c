@@ -164,6 +164,7 @@ void entries_insert(struct namespace *ns, struct inode *dir, const struct path_n
     uint32_t ref = entries_adopt(ns, dir, name, dentry);
     uint64_t priority = entries_priority(ns, ref);
     uint32_t *link = &dir->first;
+    inode_mark(ns, dentry_inode(ns, dentry));
     while (*link != 0) {
         struct dentry *at = dentry_at(ns, *link);
         if (entries_priority(ns, *link) < priority) {
@@ -232,6 +233,7 @@ void entries_remove(struct namespace *ns, struct dentry *dentry)
     struct inode *dir = inode_at(ns, dentry->parent);
     uint32_t ref = dentry_ref(ns, dentry);
     uint32_t *link = &dir->first;
+    inode_mark(ns, dentry_inode(ns, dentry));
     while (*link != ref) {
         assert(*link != 0);
         struct dentry *at = dentry_at(ns, *link);

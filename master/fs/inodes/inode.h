@@ -380,6 +380,15 @@ static inline uint32_t inode_ref(const struct namespace *ns, const struct inode 
 {
     return slab_ref(&ns->inodes, inode);
 }
+static inline bool inode_ref_is_used(const struct namespace *ns, uint32_t ref)
+{
+    return slab_is_used(&ns->inodes, ref);
+}
+/* See chunkmap_mark_inode. */
+static inline void inode_mark(const struct namespace *ns, const struct inode *inode)
+{
+    chunkmap_mark_inode(&ns->chunkmap, inode_ref(ns, inode));
+}
 static inline struct dentry *dentry_at(const struct namespace *ns, uint32_t ref)
 {
     return ref != 0 ? slab_at(&ns->dentries, ref) : NULL;

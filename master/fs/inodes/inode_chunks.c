@@ -166,7 +166,7 @@ void inode_chunk_set_length(struct namespace *ns, struct chunk *chunk, uint32_t 
     } else if (file == NULL && chunk->references > 0 && length_bytes != chunk->length_bytes) {
         ns->stored_epoch++; /* rare: its files are not known, so each is summed again when asked */
     }
-    chunk->length_bytes = length_bytes;
+    chunkmap_set_length(&ns->chunkmap, chunk, length_bytes);
 }
 
 uint64_t ns_stored_bytes(const struct namespace *ns, const struct inode *inode)

@@ -365,6 +365,17 @@ typedef bool ns_check_fn(void *arg, const struct inode *file, uint32_t index,
  */
 bool ns_check_run(const struct namespace *ns, struct ns_check *place, const struct inode *top,
                   uint32_t max, ns_check_fn *visit, void *arg);
+/* The same for place->inode alone, which may be freed by now. False: the slice is over. */
+bool ns_check_inode(const struct namespace *ns, struct ns_check *place, const struct inode *top,
+                    uint32_t *inout_left, ns_check_fn *visit, void *arg);
+void ns_worklists_init(const struct namespace *ns, struct chunk_worklists *ret_lists);
+struct ns_marked { /* zeroed at first */
+    uint8_t name[GFS_NAME_MAX_BYTES];
+    uint8_t name_bytes;
+};
+/* If the inode is a directory, passes its mark on to its entries. False: the slice is over. */
+bool ns_mark_entries(const struct namespace *ns, uint32_t ref, struct ns_marked *inout_last,
+                     uint32_t *inout_left);
 
 /* Where something is in a tree: the names from the top down. */
 struct ns_place {

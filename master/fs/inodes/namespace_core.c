@@ -145,6 +145,12 @@ void ns_pending_stop(struct namespace *ns)
     ns->pending = NULL;
 }
 
+void ns_worklists_init(const struct namespace *ns, struct chunk_worklists *ret_lists)
+{
+    worklist_init(&ret_lists->chunks, &ns->chunkmap.chunks);
+    worklist_init(&ret_lists->inodes, &ns->inodes);
+}
+
 void ns_counters(const struct namespace *ns, struct ns_counters *ret_counters)
 {
     uint64_t memory = slab_memory_bytes(&ns->inodes) + slab_memory_bytes(&ns->tables) +

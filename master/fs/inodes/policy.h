@@ -17,6 +17,12 @@ enum policy_key {
     POLICY_KEYS
 };
 
+/* Whether the key decides how chunks are stored, and where. */
+static inline bool policy_is_about_safety(enum policy_key key)
+{
+    return key == POLICY_GOAL || key == POLICY_CODE || key == POLICY_RACKS || key == POLICY_LABEL;
+}
+
 #define POLICY_DIRECTORIES_MAX 65536u /* that set more than a goal; one more: BUSY */
 
 /* false: no key has this number. */

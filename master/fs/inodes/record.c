@@ -170,6 +170,8 @@ void record_put_inode(const struct namespace *ns, const struct inode *inode,
 {
     if (inode->is_dir) {
         pending_mark_id(ns->pending, PENDING_INHERITED, inode->id);
+    } else {
+        inode_mark(ns, inode);
     }
     record_put_times(ns, inode, changes);
 }

@@ -39,9 +39,8 @@ static int64_t saved_bytes(struct namespace *ns, const struct inode *file, const
         if (chunk != NULL) {
             const struct layout layout = chunk_layout(ns_chunkmap(ns), chunk);
             if (layout.first_part != 0) {
-                sum +=
-                    service_coded_space(&layout, chunk->length_bytes, attr->goal, 1).saved_bytes *
-                    weight;
+                sum += coded_saved_bytes(layout_totals(&layout, chunk->length_bytes, attr->goal)) *
+                       weight;
             }
         }
         index += weight;

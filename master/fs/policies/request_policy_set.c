@@ -62,11 +62,6 @@ static const char *label_after(const struct service *service, const struct inode
     return word;
 }
 
-static bool is_about_safety(enum policy_key key)
-{
-    return key == POLICY_GOAL || key == POLICY_CODE || key == POLICY_RACKS || key == POLICY_LABEL;
-}
-
 /* The label binds the code, and if it is `encrypted` the racks, so a change of either is checked
  * against both. A code never prevents a higher goal or more racks: files then keep replicas. */
 static bool is_combination_unmet(struct op *op, const struct inode *dir,
@@ -243,7 +238,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     struct policy_change list[POLICY_CHANGES_MAX];
     enum gfs_err err = read_changes(op, msg, list);
     for (size_t i = 0; err == GFS_OK && i < msg->n_changes; i++) {
-        if (is_about_safety(list[i].key)) {
+        if (policy_is_about_safety(list[i].key)) {
             service_convert_policies_changed(op->service);
         }
     }

@@ -137,7 +137,7 @@ static const char *why_unreadable(struct run *run, const struct inode *source)
 {
     const struct service *service = run->op->service;
     if (ns_file_format(source) == NS_FORMAT_DIR) {
-        return service_replica_counts(service)->lost > 0
+        return service_replica_counts(service).lost > 0
                    ? "the cluster has lost chunks, so some of its files may be unreadable"
                    : NULL;
     }

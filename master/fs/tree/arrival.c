@@ -13,7 +13,7 @@ static bool raise_goal(struct inode *file, uint32_t goal)
     if (ns_file_format(file) != NS_FORMAT_REGULAR || file->goal >= goal) {
         return false;
     }
-    file->goal = goal; /* the walk of conversion raises those of its chunks */
+    file->goal = goal; /* conversion raises those of its chunks */
     file->goal_is_set = 0;
     return true;
 }

@@ -32,7 +32,7 @@ enum gfs_err ns_chunk_set_goal(struct namespace *ns, struct chunk *chunk, uint32
 {
     enum gfs_err err = changes_reserve(changes, RECORD_CHUNK_MAX_BYTES + RECORD_INODE_MAX_BYTES);
     if (err == GFS_OK) {
-        chunk->copies = goal;
+        chunkmap_set_copies(ns_chunkmap(ns), chunk, goal);
         record_put_chunk(ns, chunk, changes);
     }
     return err;
@@ -71,6 +71,7 @@ static bool goal_set(struct goal_slice *slice, struct inode *inode)
         change->changed += inode->goal != change->goal;
         inode->goal = goal;
         inode->goal_is_set = is_set;
+        inode_mark(slice->ns, inode);
         ns_stamp(slice->ns, inode, NS_STAMP_CTIME, slice->now_ms);
         record_put_inode(slice->ns, inode, slice->changes);
     }

@@ -474,6 +474,7 @@ static enum gfs_err make_alike(struct namespace *ns, struct inode *dir, const vo
     dir->implied = was->implied;
     ns_set_owner(ns, dir, was->owner);
     dir->goal = was->goal;
+    inode_mark(ns, dir);
     err = policy_copy(ns, was, dir, changes);
     record_put_inode(ns, dir, changes);
     return err;

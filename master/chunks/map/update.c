@@ -1,20 +1,12 @@
-#include "chunkmap.h"
-
+/* Changes the chunk map: chunks, their holders, their keepers and their locations. Layer 5, pure. */
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
-/* Replicas of a chunk that has more than fit inline: goal above 4, or stale ones beside good. */
-struct chunk_overflow {
-    uint16_t servers[CHUNK_LOCATIONS_MAX];
-    uint8_t states[CHUNK_LOCATIONS_MAX];
-};
+#include "chunkmap_impl.h"
+#include "common/base/base.h"
 
 _Static_assert(sizeof(struct chunk) == 40, "a chunk is 40 bytes: docs say so");
-
-static uint64_t chunkmap_hash(const struct chunkmap *map, uint64_t handle)
-{
-    return index_mix_number(map->seed, handle);
-}
 
 static uint64_t chunkmap_hash_item(const void *arg, const void *item)
 {
@@ -36,6 +28,8 @@ void chunkmap_init(struct chunkmap *map, uint64_t seed)
 
 void chunkmap_release(struct chunkmap *map)
 {
+    assert(map->worklists == NULL);
+    free(map->usage);
     tally_release(&map->tally);
     keepers_release(&map->keepers);
     slab_release(&map->stripe_sets);
@@ -43,54 +37,6 @@ void chunkmap_release(struct chunkmap *map)
     index_release(&map->by_handle);
     slab_release(&map->overflows);
     slab_release(&map->chunks);
-}
-
-struct chunk *chunkmap_at(const struct chunkmap *map, uint32_t ref)
-{
-    return ref != 0 ? slab_at(&map->chunks, ref) : NULL;
-}
-
-static uint32_t chunkmap_find_ref(const struct chunkmap *map, uint64_t handle)
-{
-    uint32_t ref = index_first(&map->by_handle, chunkmap_hash(map, handle));
-    while (ref != 0 && chunkmap_at(map, ref)->handle != handle) {
-        ref = index_next(&map->by_handle, ref);
-    }
-    return ref;
-}
-
-uint32_t chunkmap_ref(const struct chunkmap *map, const struct chunk *chunk)
-{
-    return chunkmap_find_ref(map, chunk->handle);
-}
-
-void chunkmap_prefetch(const struct chunkmap *map, uint64_t handle)
-{
-    index_prefetch(&map->by_handle, chunkmap_hash(map, handle));
-}
-
-void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, size_t count)
-{
-    uint64_t hashes[INDEX_PREFETCH_MAX] = {0};
-    for (size_t i = 0; i < count; i++) {
-        hashes[i] = chunkmap_hash(map, handles[i]);
-    }
-    index_prefetch_chains(&map->by_handle, hashes, count);
-    for (size_t i = 0; i < count && map->keepers.used_count > 0; i++) {
-        keepers_prefetch(&map->keepers, chunkmap_find_ref(map, handles[i]));
-    }
-}
-
-struct chunk *chunkmap_find(const struct chunkmap *map, uint64_t handle)
-{
-    return chunkmap_at(map, chunkmap_find_ref(map, handle));
-}
-
-struct chunk *chunkmap_walk(const struct chunkmap *map, uint32_t *at)
-{
-    uint32_t ref = slab_next_used(&map->chunks, *at + 1);
-    *at = ref != 0 ? ref : map->chunks.next;
-    return chunkmap_at(map, ref);
 }
 
 enum gfs_err chunkmap_reserve(struct chunkmap *map)
@@ -106,6 +52,7 @@ enum gfs_err chunkmap_reserve_family(struct chunkmap *map)
 
 struct chunk *chunkmap_add(struct chunkmap *map, uint64_t handle)
 {
+    assert_slow(chunkmap_find(map, handle) == NULL);
     uint32_t ref = slab_alloc(&map->chunks);
     struct chunk *chunk = chunkmap_at(map, ref);
     chunk->handle = handle;
@@ -121,6 +68,23 @@ void chunkmap_set_version(struct chunkmap *map, struct chunk *chunk, uint32_t ve
     map->highest_version = version > map->highest_version ? version : map->highest_version;
 }
 
+void chunkmap_set_length(struct chunkmap *map, struct chunk *chunk, uint32_t length_bytes)
+{
+    if (length_bytes != chunk->length_bytes) {
+        account_chunk(map, chunk, -1);
+        chunk->length_bytes = length_bytes;
+        account_chunk(map, chunk, 1);
+    }
+}
+
+void chunkmap_set_copies(struct chunkmap *map, struct chunk *chunk, uint32_t copies)
+{
+    assert(!chunk_is_part(chunk));
+    account_chunk(map, chunk, -1);
+    chunk->copies = copies;
+    account_chunk(map, chunk, 1);
+}
+
 static void touch(struct chunkmap *map, const struct chunk *chunk)
 {
     if (map->seen != NULL && chunkmap_ref(map, chunk) < map->seen_count) {
@@ -134,9 +98,12 @@ void chunkmap_hold(struct chunkmap *map, struct chunk *chunk, uint32_t owner)
     touch(map, chunk);
     if (chunk->references++ == 0) {
         map->live_count++;
-    }
-    if (chunk->references == 1) {
         chunk->owner = owner;
+        account_chunk(map, chunk, 1);
+    } else {
+        assert(!chunk_is_part(chunk));
+        chunkmap_mark(map, chunk);
+        chunkmap_mark_inode(map, owner);
     }
 }
 
@@ -144,13 +111,11 @@ bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, 
 {
     assert(chunk->references > 0);
     touch(map, chunk);
-    chunk->references--;
+    if (chunk->references > 1 && chunk->owner == owner) {
+        chunk->truncating = 1; /* its uncommitted bytes must not appear in the remaining files */
+    }
+    chunkmap_leave(map, chunk, owner);
     if (chunk->references > 0) {
-        if (chunk->owner == owner) {
-            /* Its uncommitted bytes must not appear in the remaining files. */
-            chunk->owner = 0;
-            chunk->truncating = 1;
-        }
         return false;
     }
     uint32_t ref = chunkmap_ref(map, chunk);
@@ -165,7 +130,6 @@ bool chunkmap_let_go(struct chunkmap *map, struct chunk *chunk, uint32_t owner, 
         queue->first = ref;
     }
     queue->last = ref;
-    map->live_count--;
     queue->count++;
     return true;
 }
@@ -177,6 +141,8 @@ struct chunk *chunkmap_released_first(const struct chunkmap *map, enum chunk_que
 
 static void chunkmap_free(struct chunkmap *map, struct chunk *chunk, uint32_t ref)
 {
+    assert(chunk_released(chunk));
+    assert_slow(set_ref(map, chunk) == 0);
     chunk_clear_locations(map, chunk);
     if (chunk->extended) {
         extensions_remove(&map->extensions, chunk->handle);
@@ -197,16 +163,23 @@ void chunkmap_drop(struct chunkmap *map, struct chunk *chunk)
     if (queue->first == 0) {
         queue->last = 0;
     }
+    assert(queue->count > 0);
     queue->count--;
+    assert((queue->count == 0) == (queue->first == 0));
     chunkmap_free(map, chunk, ref);
 }
 
 void chunkmap_leave(struct chunkmap *map, struct chunk *chunk, uint32_t owner)
 {
     assert(chunk->references > 0);
-    if (--chunk->references == 0) {
+    if (chunk->references == 1) {
+        assert(map->live_count > 0);
         map->live_count--;
+        account_chunk(map, chunk, -1);
+    } else {
+        chunkmap_mark(map, chunk);
     }
+    chunk->references--;
     if (chunk->owner == owner) {
         chunk->owner = 0;
     }
@@ -241,39 +214,7 @@ void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const ui
     }
 }
 
-size_t chunk_keepers(const struct chunkmap *map, const struct chunk *chunk,
-                     uint32_t ret_hosts[LAYOUT_SERVERS_MAX])
-{
-    return map->keepers.used_count > 0
-               ? keepers_get_at(&map->keepers, chunkmap_ref(map, chunk), ret_hosts)
-               : 0;
-}
-
-bool chunkmap_excludes(const struct chunkmap *map, uint64_t handle, uint32_t host)
-{
-    return map->keepers.used_count > 0 &&
-           keepers_exclude_at(&map->keepers, chunkmap_find_ref(map, handle), host);
-}
-
 /* ---- locations ----------------------------------------------------------------------------- */
-static struct chunk_overflow *chunk_overflow(const struct chunkmap *map, const struct chunk *chunk)
-{
-    return chunk->location_count > CHUNK_INLINE_LOCATIONS
-               ? slab_at(&map->overflows, chunk->overflow)
-               : NULL;
-}
-
-struct chunk_location chunk_location(const struct chunkmap *map, const struct chunk *chunk,
-                                     uint32_t i)
-{
-    assert(i < chunk->location_count);
-    const struct chunk_overflow *over = chunk_overflow(map, chunk);
-    if (over != NULL) {
-        return (struct chunk_location){over->servers[i], over->states[i]};
-    }
-    return (struct chunk_location){chunk->inline_servers[i], chunk->inline_states >> (2 * i) & 3};
-}
-
 static void chunk_location_set(struct chunkmap *map, struct chunk *chunk, uint32_t i,
                                struct chunk_location location)
 {
@@ -286,16 +227,6 @@ static void chunk_location_set(struct chunkmap *map, struct chunk *chunk, uint32
     chunk->inline_servers[i] = location.server;
     chunk->inline_states =
         (uint8_t)((chunk->inline_states & ~(3u << (2 * i))) | (unsigned)location.state << (2 * i));
-}
-
-static uint32_t chunk_location_at(const struct chunkmap *map, const struct chunk *chunk,
-                                  uint16_t server)
-{
-    uint32_t i = 0;
-    while (i < chunk->location_count && chunk_location(map, chunk, i).server != server) {
-        i++;
-    }
-    return i;
 }
 
 /* Moves the inline locations out, into an overflow item that has been reserved. */
@@ -311,15 +242,6 @@ static void chunk_spill(struct chunkmap *map, struct chunk *chunk)
     chunk->overflow = ref;
 }
 
-/* Call before location i is removed or stops being good. */
-static void note_loss(struct chunkmap *map, const struct chunk *chunk, uint32_t i)
-{
-    if (map->degraded.count < CHUNK_DEGRADED_MAX && !chunk_released(chunk) &&
-        chunk_location(map, chunk, i).state == CHUNK_LOCATION_OK) {
-        map->degraded.handles[map->degraded.count++] = chunk->handle;
-    }
-}
-
 enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint16_t server,
                                 enum chunk_location_state state)
 {
@@ -327,6 +249,9 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
     if (i == chunk->location_count) {
         if (i == CHUNK_LOCATIONS_MAX) {
             return GFS_ERR_BUSY;
+        }
+        if (account_reserve(map, server) != GFS_OK) {
+            return GFS_ERR_NO_MEMORY;
         }
         if (i == CHUNK_INLINE_LOCATIONS) {
             enum gfs_err err = slab_reserve(&map->overflows, 1);
@@ -337,10 +262,13 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
         }
         chunk->location_count++;
         tally_change(&map->tally, server, chunk->handle, 1);
-    } else if (state != CHUNK_LOCATION_OK) {
-        note_loss(map, chunk, i);
+    } else if (chunk_location(map, chunk, i).state == state) {
+        return GFS_OK;
+    } else {
+        account_location(map, chunk, chunk_location(map, chunk, i), -1);
     }
     chunk_location_set(map, chunk, i, (struct chunk_location){server, state});
+    account_location(map, chunk, (struct chunk_location){server, state}, 1);
     return GFS_OK;
 }
 
@@ -363,7 +291,7 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
     if (i == chunk->location_count) {
         return false;
     }
-    note_loss(map, chunk, i);
+    account_location(map, chunk, chunk_location(map, chunk, i), -1);
     tally_change(&map->tally, server, chunk->handle, -1);
     uint32_t last = chunk->location_count - 1u;
     chunk_location_set(map, chunk, i, chunk_location(map, chunk, last));
@@ -378,6 +306,7 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
 void chunk_clear_locations(struct chunkmap *map, struct chunk *chunk)
 {
     for (uint32_t i = 0; i < chunk->location_count; i++) {
+        account_location(map, chunk, chunk_location(map, chunk, i), -1);
         tally_change(&map->tally, chunk_location(map, chunk, i).server, chunk->handle, -1);
     }
     if (chunk->location_count > CHUNK_INLINE_LOCATIONS) {
@@ -385,17 +314,6 @@ void chunk_clear_locations(struct chunkmap *map, struct chunk *chunk)
     }
     chunk->location_count = 0;
     chunk->inline_states = 0;
-}
-
-bool chunk_find_location(const struct chunkmap *map, const struct chunk *chunk, uint16_t server,
-                         enum chunk_location_state *ret_state)
-{
-    uint32_t i = chunk_location_at(map, chunk, server);
-    if (i == chunk->location_count) {
-        return false;
-    }
-    *ret_state = chunk_location(map, chunk, i).state;
-    return true;
 }
 
 static void prune_doubts(struct chunkmap *map)
@@ -422,14 +340,4 @@ void chunk_doubt(struct chunkmap *map, struct chunk *chunk, bool doubted)
         doubts->handles[doubts->count++] = chunk->handle;
     }
     chunk->doubted = doubted;
-}
-
-uint32_t chunk_count_locations(const struct chunkmap *map, const struct chunk *chunk,
-                               enum chunk_location_state state)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < chunk->location_count; i++) {
-        count += chunk_location(map, chunk, i).state == state;
-    }
-    return count;
 }
