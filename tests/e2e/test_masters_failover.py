@@ -72,10 +72,7 @@ def test_a_new_client_waits_its_whole_timeout_for_masters_that_are_only_silent(g
 
 
 def test_a_new_leader_knows_no_replica_on_a_forgotten_server(group):
-    group.put_bytes(b"data", "/f")
-    for master in group.masters:
-        wait_until(lambda: group.ctl("--master", master.addr, "--json", "stat", "--shadow", "/f")
-                   .text.count('"ok"') == 3, "the followers know all replicas")
+    put_for_all_masters(group, "/f")
     lost = group.servers[2]
     lost.kill()
     wait_until(lambda: group.ctl("forget", lost.addr).code == 0, "it is forgotten")
@@ -83,3 +80,37 @@ def test_a_new_leader_knows_no_replica_on_a_forgotten_server(group):
     group.wait_servers_up(2)
     wait_until(lambda: len(group.json("stat", "/f")["chunks"][0]["replicas"]) == 2, "two are left")
     wait_until(lambda: group.ctl("scrub", "--compare").code == 0, "all are compared")
+
+
+def put_for_all_masters(group, path):
+    group.put_bytes(b"data", path)
+    for master in group.masters:
+        wait_until(lambda: group.ctl("--master", master.addr, "--json", "stat", "--shadow", path)
+                   .text.count('"ok"') == 3, "the followers know all replicas")
+
+
+def test_a_dead_server_does_not_hold_deletion_after_a_failover(group):
+    put_for_all_masters(group, "/f")
+    group.servers[2].kill()
+    group.wait_leader().kill()
+    leader = group.wait_leader([master for master in group.masters if master.proc.poll() is None])
+    group.ok("rm", "--now", "/f")
+    wait_until(lambda: leader.log().count("chunks_deleted") == 2, "the other replicas are deleted")
+
+
+def test_a_write_after_a_failover_waits_for_a_late_server(group):
+    put_for_all_masters(group, "/f")
+    group.ok("set", "startup_wait_ms", "60000")
+    late = group.servers[2]
+    late.signal(signal.SIGSTOP)
+    group.ok("masters", "transfer")
+    group.wait_servers_up(2)
+    with group.popen("--timeout", "60", "truncate", "2", "/f") as writer:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            writer.wait(1)  # it would be done by now if it did not wait
+        late.signal(signal.SIGCONT)
+        assert writer.wait() == 0
+    group.wait_servers_up(3)
+    wait_until(lambda: all(len(ok) == 3 for ok in group.replicas("/f")), "it is whole")
+    assert group.json("repair")["copies_done"] == 0
+    assert group.get_bytes("/f") == b"da"

@@ -147,8 +147,12 @@ uint32_t service_margin_ms(const struct service *service)
 bool service_awaits_replicas(const struct service *service, const struct lease_chunk *chunk)
 {
     bool is_writable = chunk->count >= service_options(service)->min_replicas;
-    return chunk->count < chunk->copies &&
-           (is_writable ? service_has_just_started(service) : service_is_starting(service)) &&
-           !lease_is_live(service_leases(service), chunk->handle) &&
-           service_awaits_reports(service);
+    if (chunk->count >= chunk->copies || lease_is_live(service_leases(service), chunk->handle) ||
+        !(is_writable ? service_has_just_started(service) : service_is_starting(service))) {
+        return false;
+    }
+    const struct chunk *stored = service_live_chunk(service, chunk->handle);
+    return service_awaits_reports(service) ||
+           (stored != NULL &&
+            service_has_late_replica(service, stored, service_options(service)->startup_wait_ms));
 }

@@ -27,30 +27,6 @@ static struct spread_policy label_of(const void *arg, const struct chunk *chunk)
     return service_spread_policy(arg, chunk);
 }
 
-/* Until when to wait for servers not heard from since this master started: they may return with
- * replicas that it does not know of. */
-static uint64_t unknown_until_ms(const struct service *service, uint64_t grace_ms,
-                                 uint64_t started_ms)
-{
-    uint64_t until_ms = started_ms;
-    /* Without records any server may still come, until the operator gives one up. */
-    if (module_servers(service)->known_at_start == 0 &&
-        service_registry(service)->forgotten_count == 0) {
-        return started_ms + grace_ms;
-    }
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        const struct registry_server *server = service_registry(service)->servers[i];
-        if (server->forgotten || server->known) {
-            continue;
-        }
-        if (server->up || server->duty == REGISTRY_MAINTENANCE) {
-            return started_ms + grace_ms;
-        }
-        until_ms = max_u64(until_ms, server->down_since_ms + grace_ms);
-    }
-    return until_ms;
-}
-
 static void summarize(const struct service *service, struct repair_view *ret_view)
 {
     const struct master_options *options = service_options(service);
@@ -68,8 +44,10 @@ static void summarize(const struct service *service, struct repair_view *ret_vie
         .balance_percent = (uint32_t)options->balance_margin,
         .last_from_ms = started_ms + min_u64(grace_ms, START_WAIT_MS),
     };
-    limits.others_from_ms =
-        max_u64(limits.last_from_ms, unknown_until_ms(service, grace_ms, started_ms));
+    uint64_t late_ms = service_expects_strangers(service)
+                           ? UINT64_MAX
+                           : service_reports_until_ms(service, grace_ms);
+    limits.others_from_ms = max_u64(limits.last_from_ms, min_u64(late_ms, started_ms + grace_ms));
     if (now_ms < limits.others_from_ms && !all_reported(service)) {
         limits.last_from_ms = limits.others_from_ms;
     }

@@ -122,6 +122,7 @@ static void await_reports(struct service *service)
 {
     module_servers(service)->started_ms = loop_now_ms();
     module_servers(service)->most_have_reported = false;
+    service_registry(service)->first_registered_ms = UINT64_MAX;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         service_registry(service)->servers[i]->known = false;
         service_registry(service)->servers[i]->reported_handle = 0;
@@ -213,8 +214,7 @@ static void confirm_step(struct service *service)
     uint32_t missing = service_lineage_missing(service, &known);
     uint64_t age_ms = loop_now_ms() - state->since_ms;
     const struct master_options *options = service_options(service);
-    state->confirmed =
-        missing == 0 || (missing * 2 <= known && age_ms >= options->rollback_wait_s * 1000);
+    state->confirmed = missing * 2 <= known && !service_lineage_awaits_servers(service);
     if (state->confirmed && state->deferred) {
         state->deferred = false;
         drop_servers(service);

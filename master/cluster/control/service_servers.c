@@ -75,7 +75,13 @@ const char *service_register_fault(const struct master_options *options, const s
 struct registry_claim service_register_claim(const struct rpc_request *request)
 {
     const Gfs__RegisterRequest *msg = (const void *)request->msg;
+    const Gfs__HistoryPoint *point =
+        msg->mark != NULL && msg->mark->n_points > 0 ? msg->mark->points[0] : NULL;
     return (struct registry_claim){
+        .mark = {.is_known = true,
+                 .has_later_term = msg->term > rpc_conn_term(request->conn),
+                 .run = point != NULL ? point->run : 0,
+                 .position = point != NULL ? point->position : 0},
         .uuid = msg->server_id.data,
         .host = token_fill_host(request),
         .addr = msg->addr,

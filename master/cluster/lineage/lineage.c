@@ -420,17 +420,19 @@ static bool changed_since_fork(const struct lineage *lineage, const Gfs__History
     return true; /* they parted long ago, or before runs were recorded */
 }
 
-enum lineage_verdict lineage_judge(struct lineage *lineage, const Gfs__HistoryMark *mark)
+bool lineage_has_point(struct lineage *lineage, uint64_t run_id, uint64_t position)
 {
-    const struct lineage_run *current = current_run(lineage);
-    if (mark == NULL || mark->n_points == 0) {
-        return LINEAGE_KNOWN;
-    }
-    const struct lineage_run *run = find_run(lineage, mark->points[0]->run);
+    const struct lineage_run *run = find_run(lineage, run_id);
     /* A process that was resumed from a snapshot of its memory keeps the run's id, and may pass the
      * position again. But it knows that it never sent that position. */
-    if (run != NULL &&
-        mark->points[0]->position <= (run == current ? lineage->sent_position : run->position)) {
+    return run != NULL &&
+           position <= (run == current_run(lineage) ? lineage->sent_position : run->position);
+}
+
+enum lineage_verdict lineage_judge(struct lineage *lineage, const Gfs__HistoryMark *mark)
+{
+    if (mark == NULL || mark->n_points == 0 ||
+        lineage_has_point(lineage, mark->points[0]->run, mark->points[0]->position)) {
         return LINEAGE_KNOWN;
     }
     if (mark->epoch < ns_origin(lineage->ns)->epoch) {

@@ -99,6 +99,7 @@ enum lineage_verdict {
     LINEAGE_BEHIND,    /* the metadata lacks changes */
     LINEAGE_FORKED,    /* ... and may have changes that the other history lacks */
 };
+bool lineage_has_point(struct lineage *lineage, uint64_t run_id, uint64_t position);
 enum lineage_verdict lineage_judge(struct lineage *lineage, const Gfs__HistoryMark *mark);
 
 #endif

@@ -37,16 +37,54 @@ bool service_may_be_outdated(const struct service *service)
            service_registry(service)->up_count == 0;
 }
 
+static bool is_missing(const struct service *service, const struct registry_server *server)
+{
+    return !server->forgotten && !server->only_heard &&
+           (!server->known || module_servers(service)->unheard[server->slot]);
+}
+
+/* It has reported to this master while that followed, with a mark that the metadata has. */
+static bool knows_nothing_newer(const struct service *service, const struct registry_server *server)
+{
+    struct lineage *lineage = service_parts(service)->lineage;
+    const struct registry_mark *mark = &server->mark;
+    return server->known && mark->is_known && !mark->has_later_term && lineage != NULL &&
+           (mark->run == 0 || lineage_has_point(lineage, mark->run, mark->position));
+}
+
+bool service_lineage_awaits_servers(const struct service *service)
+{
+    const struct registry *registry = service_registry(service);
+    const struct master_options *options = service_options(service);
+    uint64_t since_ms = module_lineage(service)->since_ms;
+    uint64_t wait_ms = options->rollback_wait_s * 1000;
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        if (!is_missing(service, server)) {
+            continue;
+        }
+        until_ms =
+            max_u64(until_ms, service_late_until_ms(service, server, options->startup_wait_ms));
+        /* An old copy has old times of departure too, so only this process's time counts. */
+        if (!knows_nothing_newer(service, server)) {
+            bool is_unseen = !server->mark.is_known;
+            uint64_t from_ms =
+                is_unseen ? min_u64(registry->first_registered_ms, since_ms) : since_ms;
+            until_ms = max_u64(until_ms, from_ms + wait_ms);
+        }
+    }
+    return loop_now_ms() < min_u64(until_ms, since_ms + wait_ms);
+}
+
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known)
 {
     uint32_t missing = 0;
     *ret_known = 0;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         const struct registry_server *server = service_registry(service)->servers[i];
-        if (!server->forgotten && !server->only_heard) {
-            ++*ret_known;
-            missing += !server->known || module_servers(service)->unheard[server->slot];
-        }
+        *ret_known += !server->forgotten && !server->only_heard;
+        missing += is_missing(service, server);
     }
     return missing;
 }

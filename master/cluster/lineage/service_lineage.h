@@ -36,6 +36,8 @@ uint64_t service_unfinished_recovery(const struct service *service);
 bool service_may_be_outdated(const struct service *service);
 /* The known servers that have not reported to this master, and all known ones. */
 uint32_t service_lineage_missing(const struct service *service, uint32_t *ret_known);
+/* True while one of those may still come and prove the metadata outdated. */
+bool service_lineage_awaits_servers(const struct service *service);
 /* What keeps the master from writing or deleting, and what to do; "": nothing. */
 void service_lineage_text(const struct service *service, char ret_text[SERVICE_LINEAGE_TEXT_BYTES]);
 /* Adds the state and that text to the reply. */

@@ -14,6 +14,7 @@ void registry_init(struct registry *registry, uint64_t dead_after_ms)
 {
     memset(registry, 0, sizeof(*registry));
     registry->dead_after_ms = dead_after_ms;
+    registry->first_registered_ms = UINT64_MAX;
 }
 
 void registry_release(struct registry *registry)
@@ -208,6 +209,14 @@ static void mark_down(struct registry *registry, struct registry_server *server)
     HASH_DELETE(by_addr, registry->by_addr, server);
 }
 
+static void set_release(struct registry_server *server, const struct registry_claim *claim)
+{
+    COPY_TEXT(server->version, claim->version);
+    server->binds_producers = claim->binds_producers;
+    server->newest_format = claim->newest_format;
+    server->knows_coding = claim->knows_coding;
+}
+
 enum gfs_err registry_register(struct registry *registry, const struct registry_claim *claim,
                                uint64_t now_ms, struct registry_server **ret_server, void **ret_old)
 {
@@ -269,10 +278,9 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     set_dir(server, claim->dir != NULL ? claim->dir : "");
     set_host(server, host);
     set_labels(server, claim->labels);
-    snprintf(server->version, sizeof(server->version), "%s", claim->version);
-    server->binds_producers = claim->binds_producers;
-    server->newest_format = claim->newest_format;
-    server->knows_coding = claim->knows_coding;
+    set_release(server, claim);
+    server->mark = claim->mark;
+    registry->first_registered_ms = min_u64(registry->first_registered_ms, now_ms);
     mark_up(registry, server);
     server->unsaved |= set_machine(registry, server, claim->machine);
     *ret_server = server;

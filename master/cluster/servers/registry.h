@@ -65,6 +65,13 @@ struct registry_view {
     uint16_t by;
 };
 
+/* The newest point of the mark (lineage.h) with which a server last registered. */
+struct registry_mark {
+    bool is_known;
+    bool has_later_term;    /* than the master's */
+    uint64_t run, position; /* both 0: it has none */
+};
+
 enum registry_duty {
     REGISTRY_IN_SERVICE,
     REGISTRY_DRAINING,    /* its replicas are to go elsewhere: they do not count for a goal */
@@ -124,6 +131,7 @@ struct registry_server {
     uint32_t doubts; /* heartbeats it still owes since a client saw it fail */
     uint32_t recent; /* chunks placed on it lately, an eighth less every second; in 1/256 */
     void *link;      /* the shell's: how to reach it; NULL when down */
+    struct registry_mark mark;
     uint64_t reported_handle; /* how far its first report has ever come */
     UT_hash_handle by_uuid, by_link, by_addr;
 };
@@ -139,6 +147,7 @@ struct registry {
     uint16_t next_rack_id;
     uint32_t last_machine_id;
     uint64_t dead_after_ms;
+    uint64_t first_registered_ms; /* of any server, also with a follower; UINT64_MAX: none has */
 };
 
 struct registry_claim {
@@ -152,6 +161,7 @@ struct registry_claim {
     const char *dir;      /* likewise */
     const char *version;
     struct registry_load load;
+    struct registry_mark mark;
     void *link;
     bool binds_producers; /* RegisterRequest.binds_producers */
     uint32_t newest_format;

@@ -94,8 +94,20 @@ void service_start_note_arrival(struct service *service);
 void service_start_count_reports(struct service *service);
 /* True while leases of an earlier master may be live. */
 bool service_is_young(const struct service *service);
+/* The rule for a server that this leader has not heard enough from. It is waited for while it is
+ * up, and for patience_ms after it went down, which the journal remembers. Writes, repair and
+ * deletion differ in their patience. */
+uint64_t service_late_until_ms(const struct service *service, const struct registry_server *server,
+                               uint64_t patience_ms);
+/* The latest of those times for the servers whose replicas are not known; 0: there are none. */
+uint64_t service_reports_until_ms(const struct service *service, uint64_t patience_ms);
+/* The master started without records of servers, and the operator has given up none. */
+bool service_expects_strangers(const struct service *service);
 /* True if some server has yet to report to this master: it may hold a replica of any chunk. */
 bool service_awaits_reports(const struct service *service);
+/* A new leader knows replicas whose servers have yet to register with it. */
+bool service_has_late_replica(const struct service *service, const struct chunk *chunk,
+                              uint64_t patience_ms);
 /* True if some server may have replicas, or writes to them, that this master does not know of. */
 bool service_is_somebody_unheard(const struct service *service);
 

@@ -63,24 +63,58 @@ void service_start_count_reports(struct service *service)
     }
 }
 
-/* True shortly after a start without server records: unknown servers may still register. */
-static bool knows_nobody(const struct service *service)
+uint64_t service_late_until_ms(const struct service *service, const struct registry_server *server,
+                               uint64_t patience_ms)
+{
+    if (server->forgotten) {
+        return 0;
+    }
+    if (server->up) {
+        return UINT64_MAX;
+    }
+    bool is_announced = server->duty == REGISTRY_MAINTENANCE;
+    return (is_announced ? service_start_ends_ms(service) : server->down_since_ms) + patience_ms;
+}
+
+uint64_t service_reports_until_ms(const struct service *service, uint64_t patience_ms)
+{
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < service_registry(service)->count; i++) {
+        const struct registry_server *server = service_registry(service)->servers[i];
+        if (!server->known) {
+            until_ms = max_u64(until_ms, service_late_until_ms(service, server, patience_ms));
+        }
+    }
+    return until_ms;
+}
+
+bool service_expects_strangers(const struct service *service)
 {
     return module_servers(service)->known_at_start == 0 &&
-           loop_now_ms() - module_servers(service)->started_ms < SERVICE_STRANGERS_MS;
+           service_registry(service)->forgotten_count == 0;
 }
 
 bool service_awaits_reports(const struct service *service)
 {
     uint64_t now_ms = loop_now_ms();
-    for (size_t i = 0; i < service_registry(service)->count; i++) {
-        const struct registry_server *server = service_registry(service)->servers[i];
-        if (!server->known &&
-            (server->up || registry_may_come_back(server, now_ms, SERVICE_COMES_BACK_MS))) {
+    return now_ms < service_reports_until_ms(service, SERVICE_COMES_BACK_MS) ||
+           (service_expects_strangers(service) &&
+            now_ms - module_servers(service)->started_ms < SERVICE_STRANGERS_MS);
+}
+
+bool service_has_late_replica(const struct service *service, const struct chunk *chunk,
+                              uint64_t patience_ms)
+{
+    for (uint32_t i = 0; i < chunk->location_count; i++) {
+        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
+        const struct registry_server *server =
+            registry_get(service_registry(service), location.server);
+        if (location.state == CHUNK_LOCATION_OK && !server->met &&
+            loop_now_ms() < service_late_until_ms(service, server, patience_ms)) {
             return true;
         }
     }
-    return knows_nobody(service);
+    return false;
 }
 
 bool service_is_somebody_unheard(const struct service *service)

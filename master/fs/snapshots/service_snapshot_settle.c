@@ -402,19 +402,11 @@ static void settle_ended(struct op *op, enum gfs_err err, const struct lease_gra
     snapshot->on_settled(snapshot);
 }
 
-/* A new leader knows replicas whose servers have yet to register with it. A writer does not wait
- * for them, but a snapshot would make those of a whole tree stale. */
+/* A snapshot is more patient than a writer: it would make the replicas of a whole tree stale. */
 static bool awaits_registration(const struct service *service, const struct chunk *chunk)
 {
-    bool is_early = service_is_young(service) && service_is_starting(service);
-    for (uint32_t i = 0; is_early && i < chunk->location_count; i++) {
-        struct chunk_location location = chunk_location(ns_chunkmap(service_ns(service)), chunk, i);
-        if (location.state == CHUNK_LOCATION_OK &&
-            !registry_get(service_registry(service), location.server)->met) {
-            return true;
-        }
-    }
-    return false;
+    return service_is_young(service) && service_is_starting(service) &&
+           service_has_late_replica(service, chunk, SERVICE_COMES_BACK_MS);
 }
 
 /* BUSY: later. Another error: the snapshot fails. */
