@@ -1,4 +1,4 @@
-/* Changes the chunk map: chunks, their holders, their keepers and their locations. Layer 5, pure. */
+/* Changes the chunk map: chunks, their holders, keepers and locations. Layer 5, pure. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
