@@ -256,13 +256,17 @@ static void end_count(struct service *service)
 /* Servers whose drain begins in the middle of a count are in the next one. */
 static void begin_count(struct service *service)
 {
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    bool has_replicas = false;
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         struct registry_server *server = service_registry(service)->servers[i];
         server->drain_counting = server->duty == REGISTRY_DRAINING;
         module_drain(service)->counting = module_drain(service)->counting || server->drain_counting;
+        has_replicas |= server->drain_counting && chunkmap_usage(map, server->slot).replicas > 0;
         memset(&server->counting, 0, sizeof(server->counting));
     }
-    module_drain(service)->at = 0;
+    /* A server that is drained and not yet forgotten costs no walk. */
+    module_drain(service)->at = has_replicas ? 0 : map->chunks.next;
     module_drain(service)->awaits_servers =
         service_is_starting(service) && service_is_somebody_unheard(service);
     module_drain(service)->shortages = (struct shortage_count){0};
