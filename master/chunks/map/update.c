@@ -218,6 +218,7 @@ void chunk_set_keepers(struct chunkmap *map, const struct chunk *chunk, const ui
 static void chunk_location_set(struct chunkmap *map, struct chunk *chunk, uint32_t i,
                                struct chunk_location location)
 {
+    assert(i < chunk->location_count && location.state < CHUNK_LOCATION_STATES);
     struct chunk_overflow *over = chunk_overflow(map, chunk);
     if (over != NULL) {
         over->servers[i] = location.server;
@@ -232,6 +233,7 @@ static void chunk_location_set(struct chunkmap *map, struct chunk *chunk, uint32
 /* Moves the inline locations out, into an overflow item that has been reserved. */
 static void chunk_spill(struct chunkmap *map, struct chunk *chunk)
 {
+    assert(chunk->location_count == CHUNK_INLINE_LOCATIONS);
     uint32_t ref = slab_alloc(&map->overflows);
     struct chunk_overflow *over = slab_at(&map->overflows, ref);
     for (uint32_t i = 0; i < CHUNK_INLINE_LOCATIONS; i++) {
@@ -245,6 +247,7 @@ static void chunk_spill(struct chunkmap *map, struct chunk *chunk)
 enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint16_t server,
                                 enum chunk_location_state state)
 {
+    assert(server < CHUNK_SERVER_MAX);
     uint32_t i = chunk_location_at(map, chunk, server);
     if (i == chunk->location_count) {
         if (i == CHUNK_LOCATIONS_MAX) {
@@ -275,6 +278,7 @@ enum gfs_err chunk_add_location(struct chunkmap *map, struct chunk *chunk, uint1
 /* Moves the locations back inline when they are about to fit again. */
 static void chunk_unspill(struct chunkmap *map, struct chunk *chunk)
 {
+    assert(chunk->location_count == CHUNK_INLINE_LOCATIONS + 1);
     uint32_t ref = chunk->overflow;
     const struct chunk_overflow *over = slab_at(&map->overflows, ref);
     chunk->location_count = CHUNK_INLINE_LOCATIONS;
@@ -300,6 +304,7 @@ bool chunk_remove_location(struct chunkmap *map, struct chunk *chunk, uint16_t s
     } else {
         chunk->location_count--;
     }
+    assert_slow(chunk_location_at(map, chunk, server) == chunk->location_count); /* it had one */
     return true;
 }
 
@@ -337,6 +342,7 @@ void chunk_doubt(struct chunkmap *map, struct chunk *chunk, bool doubted)
         prune_doubts(map);
     }
     if (doubted && !chunk->doubted && !doubts->has_overflowed) {
+        assert(doubts->count < CHUNK_DOUBTS_MAX);
         doubts->handles[doubts->count++] = chunk->handle;
     }
     chunk->doubted = doubted;

@@ -68,7 +68,9 @@ static void list_remove(struct repair_queue *queue, uint32_t ref)
     } else {
         list->last = entry->prev;
     }
+    assert(list->count > 0);
     list->count--;
+    assert((list->count == 0) == (list->first == 0) && (list->first == 0) == (list->last == 0));
 }
 
 static void list_append(struct repair_queue *queue, uint32_t ref)
@@ -133,6 +135,7 @@ static void add(struct repair_queue *queue, uint64_t handle, enum repair_class c
         index_reserve(&queue->by_handle, 1) != GFS_OK) {
         return; /* the next round queues it */
     }
+    assert(cls < REPAIR_CLASSES && queue->by_handle.count < REPAIR_QUEUE_MAX);
     uint32_t ref = slab_alloc(&queue->entries);
     struct repair_entry *entry = at(queue, ref);
     entry->handle_low = (uint32_t)handle;

@@ -56,12 +56,18 @@ void repair_free(struct repair *repair)
 static void count_reads(struct repair *repair, const struct repair_copy *copy, int by)
 {
     for (uint32_t i = 0; i < copy->source_count; i++) {
+        assert(by >= 0 || repair->slots[copy->sources[i]].reads > 0);
         repair->slots[copy->sources[i]].reads += (uint32_t)by;
     }
 }
 
-static void occupy(struct repair *repair, const struct repair_copy *copy)
+static void occupy(struct repair *repair, const struct repair_view *view,
+                   const struct repair_copy *copy)
 {
+    assert(repair->slots[copy->target].writes < view->limits.copies_server);
+    assert(copy->rebuilds || (copy->source != copy->target &&
+                              repair->slots[copy->source].reads < view->limits.copies_server));
+    assert(repair->copy_count - repair->running[REPAIR_SURPLUS] <= view->limits.copies_max);
     count_reads(repair, copy, 1);
     repair->slots[copy->target].writes++;
     repair->slots[copy->target].in_bytes += copy->length_bytes;
@@ -71,6 +77,7 @@ static void occupy(struct repair *repair, const struct repair_copy *copy)
 /* All data is there: others may move theirs while the round is under way. */
 static void begin_join(struct repair *repair, struct repair_copy *copy)
 {
+    assert(copy->state == REPAIR_COPYING && repair->slots[copy->target].writes > 0);
     count_reads(repair, copy, -1);
     repair->slots[copy->target].writes--;
     repair->slots[copy->target].joins++;
@@ -83,6 +90,10 @@ static void end_copy(struct repair *repair, struct repair_copy *copy, enum repai
     uint64_t handle = copy->handle;
     if (copy->state != REPAIR_TRIMMING) {
         bool joins = copy->state == REPAIR_JOINING;
+        const struct repair_slot *target = &repair->slots[copy->target];
+        assert((joins ? target->joins : target->writes) > 0);
+        assert(target->in_bytes >= copy->length_bytes);
+        assert(!copy->relieves || repair->slots[copy->relieved].out_bytes >= copy->length_bytes);
         count_reads(repair, copy, joins ? 0 : -1);
         repair->slots[copy->target].writes -= !joins;
         repair->slots[copy->target].joins -= joins;
@@ -137,6 +148,7 @@ static bool still_wanted(struct repair *repair, const struct repair_view *view,
     bool has_source = copy->rebuilds || repair_server_works(registry_get(registry, copy->source));
     if (wants_copy(cls) && has_source &&
         registry_takes_chunks(registry_get(registry, copy->target))) {
+        assert(repair->running[copy->cls] > 0);
         repair->running[copy->cls]--;
         repair->running[cls]++;
         copy->cls = (uint8_t)cls;
@@ -203,7 +215,7 @@ static bool start_copy(struct repair *repair, const struct repair_view *view,
     if (plan != REPAIR_PLAN_OK || !repair_copies_add(repair, &copy)) {
         return false;
     }
-    occupy(repair, &copy);
+    occupy(repair, view, &copy);
     return true;
 }
 
@@ -217,6 +229,8 @@ static bool start_trim(struct repair *repair, const struct repair_view *view,
         .state = REPAIR_TRIMMING,
         .began_ms = view->now_ms,
     };
+    assert(trim.target != CHUNK_SERVER_MAX);
+    assert_slow(chunk_count_locations(view->map, chunk, CHUNK_LOCATION_OK) > chunk_copies(chunk));
     return repair_copies_add(repair, &trim);
 }
 
@@ -381,6 +395,8 @@ static void make_effect(struct repair *repair, const struct repair_view *view,
         .target = copy->target,
         .strict = copy->strict,
     };
+    assert(copy->state != REPAIR_COPYING || copy->cls == REPAIR_LAST || !only_last(repair));
+    assert_slow(!repair_queue_has(&repair->queue, copy->handle));
     copy->calling = true;
     copy->turn = repair->turn++;
     repair->rounds += copy->state != REPAIR_COPYING;
