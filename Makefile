@@ -99,7 +99,7 @@ READDIR_O := $(call obj,common/kv/kv_readdir.c)
 COMMON_O  := $(filter-out $(DAEMON_O) $(READDIR_O),$(call obj,$(call rooms,common)))
 WEB_O     := $(call obj,$(wildcard master/cluster/web/*.c))
 MASTER_O  := $(filter-out $(WEB_O),$(call obj,master/master.c master/master_end.c master/master_foreign.c \
-             master/grow.c master/stamp.c $(call rooms,master)))
+             master/master_resign.c master/grow.c master/stamp.c $(call rooms,master)))
 CS_O      := $(call obj,chunkserver/chunkserver.c $(call rooms,chunkserver))
 CLIENT_O  := $(call obj,$(call rooms,client/lib))
 GFSCTL_O  := $(call obj,$(wildcard client/gfsctl/*.c client/gfsctl/*/*.c))

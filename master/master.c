@@ -218,7 +218,6 @@ static bool start_service(struct master *master)
     if (err != GFS_OK) {
         return master_complain("journal", err, NULL);
     }
-    struct registry registry;
     struct service_parts parts = {
         .options = master->options,
         .kv = master->kv,
@@ -242,8 +241,7 @@ static bool start_service(struct master *master)
             (struct service_group){master->group,     group_leads,          group_confirm,
                                    group_epoch_next,  group_format_readers, group_allows_many_links,
                                    group_visit_peers, group_visit_members};
-        shadow_end(master->shadow, &registry);
-        parts.registry = &registry;
+        parts.registry = shadow_end(master->shadow);
     }
     memcpy(parts.cluster_id, master->dir.cluster_id, GFS_UUID_BYTES);
     err = service_new(&parts, &master->service);
@@ -307,10 +305,8 @@ static void group_on_request(void *arg, struct rpc_request *take_request)
 static void group_on_close(void *arg, struct rpc_conn *conn)
 {
     struct master *master = arg;
-    struct service *service = atomic_load(&master->serves);
-    if (service != NULL) {
-        service_on_close(service, conn);
-    } else {
+    service_on_close(NULL, conn);
+    if (atomic_load(&master->serves) == NULL) {
         shadow_on_close(master->shadow, conn);
     }
 }
@@ -318,12 +314,14 @@ static void group_on_close(void *arg, struct rpc_conn *conn)
 static void on_denied(void *arg, const struct rpc_denied *denied)
 {
     struct master *master = arg;
+    metrics_log_denied(NULL, denied);
+    pthread_mutex_lock(&master->serves_lock);
     struct service *service =
         master->group != NULL ? atomic_load(&master->serves) : master->service;
-    metrics_log_denied(NULL, denied);
     if (service != NULL) {
         service_on_denied(service, denied);
     }
+    pthread_mutex_unlock(&master->serves_lock);
 }
 
 /* Peers that connected before the cluster id was known did not get it, and would wait for it. */
@@ -457,8 +455,8 @@ static bool open_group(struct master *master)
         .auth = master->options->auth,
         .reported_servers = &master->reported_servers,
     };
-    struct group_events events = {on_news,     on_lead,    on_lost,   on_group_failed, on_anew,
-                                  on_standing, on_cluster, on_format, master};
+    struct group_events events = {on_news, on_lead,     master_resign, on_lost,   on_group_failed,
+                                  on_anew, on_standing, on_cluster,    on_format, master};
     char detail[GROUP_DETAIL_BYTES];
     if (master->dir.term != 0 && !group_was_here(options.data_dir)) {
         return master_complain("group", GFS_ERR_BAD_FORMAT, GROUP_LOG_LOST);
@@ -574,6 +572,7 @@ static bool make_mint(struct master *master)
 
 bool master_open(struct master *master)
 {
+    pthread_mutex_init(&master->serves_lock, NULL);
     if (!make_mint(master) || !open_database(master) || !open_group(master)) {
         return false;
     }

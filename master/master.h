@@ -6,12 +6,14 @@
  *               asked for another master: grow.h, on_anew
  *   in a group  master_open: database, log                    master_serve: network, a follower
  *               elected: memory, service                      lost: on_anew
+ *               asked to hand over: master_resign, and a follower again
  *
  * All calls are made on the loop's thread.
  */
 #ifndef MASTER_MASTER_H
 #define MASTER_MASTER_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,6 +27,7 @@
 #include "master/cluster/servers/servers.h"
 #include "master/core/journal/journal.h"
 #include "master/core/service/core.h"
+#include "master/fs/image/images.h"
 #include "master/grow.h"
 #include "master/stamp.h"
 
@@ -46,6 +49,16 @@ struct master_leave {
     uint64_t hand_over_until_ms;
     uint64_t until_ms;
     struct loop_timer step;
+};
+
+/* State of a leader on its way to being a follower: master_resign.c. */
+struct master_resignation {
+    uint64_t began_ms; /* 0: none is under way */
+    struct loop_timer step;
+    struct loop_task tour;
+    size_t toured;        /* loops so far */
+    uint32_t quiet_tours; /* in a row */
+    struct ns_demotion demoted;
 };
 
 /* Zero it, then set the first group of fields; what they point to must outlive the master. */
@@ -77,9 +90,11 @@ struct master {
     struct service *service;
     struct group *group;              /* NULL: the only master */
     struct grow grow;                 /* used by a single master */
-    struct shadow *shadow;            /* of a group's master: until it leads */
-    _Atomic(struct service *) serves; /* of a group's master: once it leads */
-    atomic_bool lost;                 /* set when it loses the lead */
+    struct shadow *shadow;            /* of a group's master */
+    _Atomic(struct service *) serves; /* of a group's master, while it leads */
+    pthread_mutex_t serves_lock;      /* keeps `serves` alive for threads that no tour visits */
+    struct master_resignation resignation;
+    atomic_bool lost; /* set when it loses the lead */
     struct stamp stamp;
     struct foreign foreign;
     _Atomic uint32_t reported_servers; /* from the shadow to the group */
@@ -100,6 +115,8 @@ enum gfs_err master_leave(struct master *master) GFS_MUST_CHECK;
 /* Also for a master that was not, or only partly, opened. Frees the loop, which must have ended,
  * but not the directory. */
 void master_release(struct master *master);
+/* group_events.on_resign; arg is the master. */
+void master_resign(void *arg);
 /* NULL: another master leads, or none. */
 struct service *master_service(struct master *master);
 /* See foreign_master_looks_empty. */

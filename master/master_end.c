@@ -75,6 +75,7 @@ void master_release(struct master *master)
 {
     master->leave.begun = true; /* a signal may still be dispatched: there is nothing to begin */
     loop_timer_release(&master->leave.step);
+    loop_timer_release(&master->resignation.step);
     stop(master);
     group_stop(master->group);
     journal_stop(master->journal);

@@ -3,6 +3,7 @@
 import itertools
 import os
 import re
+import signal
 
 from cluster import MASTER_OPTIONS, Cluster
 from daemon import Daemon
@@ -117,6 +118,14 @@ class GroupCluster(Cluster):
                     sorted(m["role"] for m in masters) ==
                     ["follower"] * (len(masters) - 1) + ["leader"])
         wait_until(is_whole, "all masters up and even", 20)
+
+    def depose(self, leader):
+        """It is stopped until another one leads, and then restarts itself."""
+        leader.signal(signal.SIGSTOP)
+        try:
+            self.wait_leader([master for master in self.masters if master is not leader])
+        finally:
+            leader.signal(signal.SIGCONT)
 
     def follower(self):
         leader = self.wait_leader()

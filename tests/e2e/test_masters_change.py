@@ -193,7 +193,7 @@ def test_a_transfer_to_any_master_waits_for_a_follower(patient_group):
 
 def test_a_master_that_lost_leadership_keeps_its_process_name(group):
     leader = group.wait_leader()
-    group.ok("masters", "transfer", group.follower().addr)
+    group.depose(leader)
     wait_until(lambda: leader.log(100).count("event=serving") == 2, "it has restarted", 30)
     with open(f"/proc/{leader.pid}/comm") as name:
         assert name.read() == "gfs-master\n"

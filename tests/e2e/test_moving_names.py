@@ -1,6 +1,7 @@
 """Host names that move to other addresses. Programs see only the test's own /etc/hosts."""
 
 import os
+import signal
 import socket
 import subprocess
 
@@ -111,7 +112,11 @@ def test_a_deposed_leader_rejoins_while_no_name_resolves(group, hosts):
     ips = dict(hosts.ips)
     numeric = ",".join(f"{ip}:{PORT}" for ip in ips.values())
     hosts.set(dict.fromkeys(NAMES))
-    group.ok("--master", numeric, "masters", "transfer")
+    leader.signal(signal.SIGSTOP)
+    try:
+        group.ok("--master", numeric, "--timeout", "60", "mkdir", "/elected")
+    finally:
+        leader.signal(signal.SIGCONT)
     wait_until(lambda: "event=loaded" in leader.log(200).partition("leads_no_more")[2],
                "it has caught up after its restart", 30)
     hosts.set(ips)

@@ -29,6 +29,6 @@ def test_a_master_begins_anew_with_its_key_command_and_one_filter(folder):
     command = ["--data-key-command", f"echo >> '{runs}'; /bin/echo {secrets.token_hex(32)}"]
     for group in in_use(GroupCluster(os.path.join(folder, "group"), master_options=command)):
         leader = group.wait_leader()
-        group.ok("masters", "transfer", next(one for one in group.masters if one is not leader).addr)
+        group.depose(leader)
         wait_until(lambda: leader.log(1000).count("event=serving") >= 2, "its next life")
         assert len(runs.read_text()) > len(group.masters) and filters(leader) == {1}

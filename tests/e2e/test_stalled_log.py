@@ -38,7 +38,9 @@ def test_a_group_starts_changes_its_leader_and_stops(pipe, folder):
         daemon.prefix = logging_to(pipe[0])
     cluster.servers[0].spawn()
     for group in in_use(cluster):
-        group.ok("masters", "transfer", group.follower().addr)  # the former leader restarts itself
+        group.ok("masters", "transfer", group.follower().addr)
+        group.wait_whole()
+        group.depose(group.wait_leader())
         group.wait_whole()
         group.put_bytes(b"data", "/f")
 

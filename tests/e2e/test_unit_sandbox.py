@@ -94,7 +94,9 @@ def work(group, gateway):
     assert gateway.send(key, "GET", "/bucket/key")[2] == data
     for daemon in group.daemons():
         urllib.request.urlopen(f"http://{daemon.http()}/metrics").close()
-    group.ok("masters", "transfer", group.follower().addr)  # the former leader restarts itself
+    group.ok("masters", "transfer", group.follower().addr)
+    group.wait_whole()
+    group.depose(group.wait_leader())
     group.wait_whole()
 
 

@@ -159,7 +159,7 @@ bool check_all_stores(void)
 /* Promise: what a lease was used under is durable at the master: its next start knows it. */
 static void check_master(struct namespace *ns)
 {
-    uint32_t life = sim_master()->incarnation * SIM_MASTERS_MAX + sim_master()->number;
+    uint32_t life = sim_tenure_of(sim_master());
     const struct chunk *chunk;
     uint32_t at = 0;
 
@@ -256,8 +256,8 @@ void check_after_event(void)
     }
     check_group(node);
     check_clocks(node);
-    if (sim_service_of(node) && sim->check->served[node->number] != node->incarnation + 1) {
-        sim->check->served[node->number] = node->incarnation + 1;
+    if (sim_service_of(node) && sim->check->served[node->number] != sim_tenure_of(node)) {
+        sim->check->served[node->number] = sim_tenure_of(node);
         check_places_held(service_registry(sim_service_of(node)));
     }
     if (node == sim_master())

@@ -62,6 +62,8 @@ void check_clocks(const struct sim_node *node);
 void check_group_at_end(void);
 /* Of a master's namespace in memory and in its journal, also of one that follows: the same. */
 void check_namespace(void);
+/* For a leader that has become a follower. */
+void check_demoted(const struct sim_node *master, struct namespace *ns);
 /* Each read-only snapshot equals the full copy that was made when it was taken. */
 void check_snapshots(struct namespace *ns);
 /* What chunkservers were told is what the master's database has. */

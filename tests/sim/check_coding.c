@@ -30,7 +30,7 @@
 
 static uint32_t life_of(const struct sim_node *master)
 {
-    return master->incarnation * SIM_MASTERS_MAX + master->number;
+    return sim_tenure_of(master);
 }
 
 /* The next journal entry makes the replicas of this chunk, or part, useless. */

@@ -12,7 +12,6 @@
 #include "master/core/service/core.h"
 #include "sim_disk.h"
 
-#define GROUP_TERMS_MAX  4096u
 #define GROUP_KEY_BYTES  9u  /* of an entry: "e", index, big-endian; see raft_store.h */
 #define GROUP_SUM_BYTES  4u  /* its value begins with a sum over key, term and data */
 #define GROUP_EVERY      32u /* events */
@@ -24,13 +23,22 @@ struct group_known {
 };
 
 static struct {
-    uint32_t leaders[GROUP_TERMS_MAX]; /* by term: number of the node, + 1 */
-    struct group_known *known;         /* by index */
-    uint64_t count;                    /* of known */
-    uint64_t seen[SIM_MASTERS_MAX];    /* of that master's log, what it said is committed */
+    uint32_t leaders[SIM_TERMS_MAX]; /* by term: number of the node, + 1 */
+    struct group_known *known;       /* by index */
+    uint64_t count;                  /* of known */
+    uint64_t seen[SIM_MASTERS_MAX];  /* of that master's log, what it said is committed */
     uint32_t lives[SIM_MASTERS_MAX];
     uint32_t elected[SIM_MASTERS_MAX]; /* in which term, last */
+    uint32_t demoted[SIM_MASTERS_MAX]; /* the last tenure whose end was checked */
 } all;
+
+uint32_t sim_tenure_of(const struct sim_node *node)
+{
+    const struct group *group = sim_group_of(node);
+    uint32_t term = group != NULL ? group->lead_term : 0;
+
+    return (node->incarnation * SIM_TERMS_MAX + term) * SIM_MASTERS_MAX + node->number;
+}
 
 static struct sim_db *db_of(const struct sim_node *node, const char *name)
 {
@@ -101,7 +109,7 @@ static void check_elected(const struct sim_node *node, uint32_t term, uint64_t l
 {
     struct sim_db *db = db_of(node, "raft");
 
-    if (term >= GROUP_TERMS_MAX)
+    if (term >= SIM_TERMS_MAX)
         sim_fail("term %u: masters elect without an end", term);
     if (all.leaders[term] && all.leaders[term] != node->number + 1)
         sim_fail("%s and m%u both lead in term %u", node->name, all.leaders[term] - 1, term);
@@ -125,6 +133,12 @@ void check_group(const struct sim_node *node)
     /* Promise: it takes no request from then on, although it restarts only later. */
     if (group != NULL && group->lost && sim_service_of(node) != NULL) {
         sim_fail("%s has lost its leadership, and still serves from its memory", node->name);
+    }
+    /* Promise: after a hand-over it has the memory of a follower. */
+    if (group != NULL && group->lead_term != 0 && !group->led && sim_memory_of(node) != NULL &&
+        all.demoted[node->number] != sim_tenure_of(node)) {
+        all.demoted[node->number] = sim_tenure_of(node);
+        check_demoted(node, sim_memory_of(node));
     }
     if (!group || !group->node ||
         (sim->events % GROUP_EVERY != 0 && (!group->led || *elected == group->lead_term)))

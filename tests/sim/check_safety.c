@@ -164,7 +164,7 @@ static bool look_at(void *arg, const struct inode *file, uint32_t index, const s
 void check_safety(const struct sim_node *leader)
 {
     struct service *service = sim_service_of(leader);
-    uint32_t life = leader->incarnation * SIM_MASTERS_MAX + leader->number;
+    uint32_t life = sim_tenure_of(leader);
     struct ns_check place = {0};
     struct inode *root = NULL;
 

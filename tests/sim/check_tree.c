@@ -6,6 +6,7 @@
 #include "check.h"
 #include "master/core/service/core.h"
 #include "master/fs/image/image.h"
+#include "master/fs/inodes/inode.h"
 #include "master/fs/inodes/namespace.h"
 #include "master/fs/inodes/policy.h"
 #include "master/fs/tree/opwindow.h"
@@ -149,12 +150,12 @@ void check_same_tree(struct namespace *one, struct namespace *other)
     check_same_trash(one, other);
 }
 
-static void check_memory(const struct sim_node *master, struct namespace *ns)
+/* Returns the uptime that the journal has. */
+static int64_t check_memory(const struct sim_node *master, struct namespace *ns)
 {
     struct namespace *loaded;
     struct ns_options options = {.seed = 1,
-                                 .goal_default =
-                                     service_options(sim_service_of(sim_master()))->goal,
+                                 .goal_default = ns->options.goal_default,
                                  .chunk_size_bytes = 1u << 20};
     struct opwindow *window;
     char detail[IMAGE_DETAIL_BYTES] = "";
@@ -177,6 +178,27 @@ static void check_memory(const struct sim_node *master, struct namespace *ns)
     check_use(loaded);
     check_snapshots(ns);
     check_snapshots(loaded);
+    int64_t uptime_ms = ns_uptime_ms(loaded);
+    ns_free(loaded);
+    opwindow_free(window);
+    return uptime_ms;
+}
+
+void check_demoted(const struct sim_node *master, struct namespace *ns)
+{
+    const struct chunkmap *map = ns_chunkmap(ns);
+
+    if (check_memory(master, ns) < ns_uptime_ms(ns)) {
+        sim_fail("%s follows with a later uptime than the journal has", master->name);
+    }
+    if (map->chunks.used_count != map->live_count) {
+        sim_fail("%s follows with released chunks", master->name);
+    }
+    for (uint32_t ref = 0; (ref = slab_next_used(&ns->inodes, ref + 1)) != 0;) {
+        if (inode_at(ns, ref)->held) {
+            sim_fail("%s follows with open files", master->name);
+        }
+    }
 }
 
 void check_namespace(void)

@@ -27,6 +27,7 @@
 #include "gfs_limits.h"
 #include "gfs_msg.h"
 
+#define SIM_TERMS_MAX   4096u
 #define SIM_MASTERS_MAX 5u
 #define SIM_SERVERS_MAX 12u
 #define SIM_CLIENTS_MAX 8u
@@ -234,6 +235,8 @@ void sim_master_empty(struct sim_node *node);
 struct service *sim_service_of(const struct sim_node *node);
 struct namespace *sim_namespace_of(const struct sim_node *node);
 /* Also of a master that follows, when that is not just changing. */
+/* Differs for each time that a master leads, and is never 0 then. */
+uint32_t sim_tenure_of(const struct sim_node *node);
 struct namespace *sim_memory_of(const struct sim_node *node);
 struct journal *sim_journal_of(const struct sim_node *node);
 struct kv *sim_kv_of(const struct sim_node *node);       /* the master's */

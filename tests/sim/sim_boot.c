@@ -314,7 +314,7 @@ struct service *sim_service_of(const struct sim_node *node)
 
     if (!master || master->lost || (master->group && master->group->lead_term < boot.led_term))
         return NULL;
-    return master->service;
+    return master->resignation.began_ms == 0 ? master->service : NULL;
 }
 
 struct namespace *sim_namespace_of(const struct sim_node *node)
@@ -328,7 +328,7 @@ struct namespace *sim_memory_of(const struct sim_node *node)
 
     if (!node->boot || (group && !group->led && (group->follow.writing || group->follow.out)))
         return NULL;
-    return node->boot->master.metadata.ns;
+    return node->boot->master.resignation.began_ms == 0 ? node->boot->master.metadata.ns : NULL;
 }
 
 struct journal *sim_journal_of(const struct sim_node *node)
@@ -505,12 +505,12 @@ static enum gfs_err boot_master(struct sim_boot *self)
     return loop_start(master->loop);
 }
 
-/* One that is elected loads, and waits for its disk and for the others. */
+/* One that is elected waits for its disk and for the others; one that resigns, for its threads. */
 bool sim_boot_may_wait(const struct loop *loop)
 {
     const struct sim_boot *self = sim_loop_node(loop)->boot;
 
-    return self && loop == self->master.loop && self->master.group && !self->master.service;
+    return self && loop == self->master.loop && self->master.group && !self->master.serves;
 }
 
 /* ---- chunkservers ---------------------------------------------------------------------------- */

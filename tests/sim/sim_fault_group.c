@@ -2,10 +2,12 @@
  * sim_fault_group: what befalls a group of masters, beside what befalls everybody (sim_fault.c):
  * the one that leads, or many of them at once.
  */
+#include "master/cluster/group/group_int.h"
 #include "sim_fault.h"
 
-#define GROUP_FAULTS_1000 850u /* groups that have them */
-#define GROUP_DOWN_MAX_US (2 * SIM_S)
+#define GROUP_FAULTS_1000     850u /* groups that have them */
+#define GROUP_HAND_OVERS_1000 400u
+#define GROUP_DOWN_MAX_US     (2 * SIM_S)
 
 enum group_fault {
     GROUP_ENDS,    /* of one process, mostly the leader's */
@@ -164,9 +166,55 @@ static void on_fault(void *arg)
     sim_after(NULL, draw(1, 2 * mean_us), "fault of masters", on_fault, NULL);
 }
 
+/* ---- hand-overs ------------------------------------------------------------------------------ */
+
+static struct hand_over {
+    struct loop_task task;
+    struct group *group;
+    uint32_t posted_in; /* the node's incarnation; 0: it is not posted */
+} hand_overs[SIM_MASTERS_MAX];
+
+static void handed_over(void *arg, enum gfs_err err)
+{
+    sim_trace("fault: the hand-over ends with %s", gfs_err_name(err));
+}
+
+static void hand_over_task(struct loop_task *task)
+{
+    struct hand_over *self = (struct hand_over *)task;
+
+    self->posted_in = 0;
+    if (self->group->node != NULL) {
+        group_transfer(self->group, 0, handed_over, NULL);
+    }
+}
+
+/* As gfsctl masters transfer, but in a run with any kind of work. */
+static void hand_over(const struct sim_node *node)
+{
+    struct hand_over *self = &hand_overs[node->number];
+    struct group *group = sim_group_of(node);
+
+    if (group != NULL && self->posted_in != node->incarnation) {
+        *self = (struct hand_over){{.fn = hand_over_task}, group, node->incarnation};
+        loop_post(group_loop(group), &self->task);
+    }
+}
+
+static void on_hand_over(void *arg)
+{
+    if (sim->now_us < sim_fault_end_us()) {
+        hand_over(sim_master());
+        sim_after(NULL, draw(10 * SIM_MS, 2 * SIM_S), "hand-over", on_hand_over, NULL);
+    }
+}
+
 void sim_fault_group_begin(void)
 {
     mean_us = draw(300 * SIM_MS, 4 * SIM_S);
     if (sim->master_count > 1 && sim_chance(SIM_STREAM_GROUP, GROUP_FAULTS_1000))
         sim_after(NULL, draw(0, SIM_S), "fault of masters", on_fault, NULL);
+    if (sim->master_count > 1 && sim_chance(SIM_STREAM_GROUP, GROUP_HAND_OVERS_1000)) {
+        sim_after(NULL, draw(0, 2 * SIM_S), "hand-over", on_hand_over, NULL);
+    }
 }

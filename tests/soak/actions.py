@@ -564,6 +564,7 @@ DURING = [
     Action(reboot, 1),
     Action(convert_backend, 1),
     Action(rotate_ca, 2),
+    Action(faults.pass_the_lead, 1, "group"),
     Action(upgrade_mounts, 2),
     Action(cut_all_power, 2),
     Action(cut_all_power, 2),

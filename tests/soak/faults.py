@@ -307,3 +307,10 @@ class Injector(threading.Thread):
         self.join()
         if self.failure:
             raise self.failure
+
+
+def pass_the_lead(cluster, current, source):
+    """Twice round the group, so that each master leads with the memory that it has handed over."""
+    for machine in 2 * source.sample(cluster.masters(), len(cluster.masters())):
+        cluster.insist("masters", "transfer", machine.addr())
+        pause(source.uniform(0, 2))

@@ -276,12 +276,17 @@ static inline void follower_check(const struct follower *follower, struct fixtur
     opwindow_free(window);
 }
 
-/* Compares, and goes on with what is loaded, as after a restart. */
+/* Compares, and goes on with what is loaded, as after a restart. The former leader follows it. */
 static inline void follower_restart(struct follower *follower, struct fixture *fx)
 {
     follower_save(follower, fx);
     follower_check(follower, fx);
-    fixture_drop_state(fx);
+    follower_close(follower);
+    follower->ns = fx->ns;
+    follower->window = fx->window;
+    for (struct ns_demotion at = {0}; !ns_demote(follower->ns, &at);) {
+    }
+    follower_check(follower, fx);
     follower_load(fx, &fx->ns, &fx->window, 12345);
     assert_int_equal(ns_start(fx->ns, &fx->changes), GFS_OK);
     follower_save(follower, fx);

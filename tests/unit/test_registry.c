@@ -169,6 +169,24 @@ static void what_was_heard_while_following_may_have_got_chunks_since(void **stat
     assert_int_equal(claim(1, "h:1", "", &links[0], 20, &a, &link), GFS_OK);
 }
 
+static void a_former_leader_keeps_slots_and_reports_but_no_duties(void **state)
+{
+    uint8_t uuid[GFS_UUID_BYTES] = {1};
+    const struct registry_record gone = {.uuid = uuid, .addr = "", .rack = "", .forgotten = true};
+    struct registry_server *server;
+    assert_int_equal(registry_restore(&registry, &gone, 0), GFS_OK);
+    assert_int_equal(claim_with(2, "h:2", 0, &links[0], &server), GFS_OK);
+    server->known = server->slow = true;
+    server->duty = REGISTRY_DRAINING;
+    assert_ptr_equal(registry_disconnect(&registry, &links[0], 10), server);
+    registry_follow(&registry, DEAD_MS);
+    assert_ptr_equal(registry_find(&registry, server->uuid), registry_get(&registry, 1));
+    assert_true(server->known && !server->slow && server->duty == REGISTRY_IN_SERVICE);
+    registry_lead(&registry);
+    assert_int_equal(registry_restore(&registry, &gone, 20), GFS_OK);
+    assert_int_equal(registry_known_count(&registry), 1);
+}
+
 static void second_server_with_the_uuid_is_refused(void **state)
 {
     struct registry_server *server;
@@ -439,6 +457,7 @@ int main(void)
         T(what_the_master_has_not_met_since_its_start_may_have_chunks),
         T(an_empty_server_that_was_only_heard_of_does_not_take_the_place),
         T(what_was_heard_while_following_may_have_got_chunks_since),
+        T(a_former_leader_keeps_slots_and_reports_but_no_duties),
         T(same_address_is_the_same_server_started_again),
         T(silent_servers_are_found),
         T(doubt_passes_with_heartbeats),

@@ -330,8 +330,10 @@ const struct request_type request_register = {
 static void server_is_down(struct service *service, const struct registry_server *server,
                            const char *why)
 {
-    service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", server->id,
-                  server->addr, why);
+    if (!service_is_stopping(service)) {
+        service_event(service, EVENT_CHUNKSERVER_DOWN, "server=%s addr=%s why=\"%s\"", server->id,
+                      server->addr, why);
+    }
     end_link(service, server);
     service_count_outdate(service);
 }

@@ -12,10 +12,11 @@
  * A master follows until it is elected. Meanwhile on_news reports each change to its database, so
  * that memory can follow too, and callers are redirected to the leader. Once elected, with all
  * entries of earlier terms in database and memory, it gets on_lead and serves. A leader changes
- * memory before an entry is committed, so its memory is invalid once it loses the lead: it must
- * stop serving at once (on_lost) and restart (on_anew). If it has just voted for another master,
- * on_anew waits until that one leads, or for one election timeout: the vote is sent only once it is
- * on disk, and may be needed.
+ * memory before an entry is committed. So one that is to hand over first resigns (on_resign): it
+ * commits what it has, and can then follow with the same memory. If it loses the lead in any other
+ * way, its memory is invalid: it must stop serving at once (on_lost) and restart (on_anew). If it
+ * has just voted for another master, on_anew waits until that one leads, or for one election
+ * timeout: the vote is sent only once it is on disk, and may be needed.
  *
  * The list of masters, the first founding: form.h. What stands in the log: entry.h.
  */
@@ -51,8 +52,9 @@ struct group_events {
      * leader, and is not written until this returns. The first call may have no news. */
     void (*on_news)(void *arg, struct group_news *news);
     void (*on_lead)(void *arg, uint32_t term); /* the metadata loop */
-    void (*on_lost)(void *arg);                /* the raft loop, once; not after group_stop */
-    void (*on_failed)(void *arg);              /* the metadata loop: the program is to end */
+    void (*on_resign)(void *arg); /* likewise; group_resigned answers it, or else on_lost follows */
+    void (*on_lost)(void *arg);   /* the raft loop, once; not after group_stop */
+    void (*on_failed)(void *arg); /* the metadata loop: the program is to end */
     /* The raft loop, once: the program is to begin anew. After on_lost, when the leader's database
      * was copied, or when a change of the group was taken back. */
     void (*on_anew)(void *arg);
@@ -132,6 +134,10 @@ void group_visit_members(void *group, void (*visit)(void *arg, const char *addr,
 /* Call before opening the database: installs a copy fetched from the leader, if there is one.
  * ret_detail as in group_new. */
 enum gfs_err group_take_state(const char *data_dir, char *ret_detail) GFS_MUST_CHECK;
+/* After on_resign: every change in memory is committed, and no more will be made. on_news and
+ * on_lead then wait for group_follow_again. Both on the metadata loop. */
+void group_resigned(struct group *group);
+void group_follow_again(struct group *group);
 /* If this master leads, hands the lead over now; group_hands_over is true until that is done. It
  * serves meanwhile, and on_lost comes at the end. Any thread; NULL is fine. */
 void group_hand_over(struct group *group);

@@ -17,7 +17,7 @@
 
 #define CHANGE_ANSWER_MS 5000u /* a master that was just started may take its time */
 #define CHANGE_AGAIN_MS  500u
-/* A new leader has not heard from every master yet, and the previous one is restarting. So a
+/* A new leader has not heard from every master yet, and the previous one may be restarting. So a
  * removal or transfer waits this long for masters to answer before it is refused. */
 #define CHANGE_PATIENCE_MS 60000u
 
@@ -282,7 +282,7 @@ static void change_member(struct group *group, const struct raft_node_stat *stat
     } else if (take_op->id == stat->self_id) {
         change_done(take_op, GFS_OK); /* it leads */
     } else {
-        raft_node_transfer(group->node, take_op->id, change_done, take_op);
+        group_transfer(group, take_op->id, change_done, take_op);
     }
 }
 

@@ -129,7 +129,7 @@ static void confirm_arrived(struct loop_task *task)
 {
     struct group_confirm *confirm = (struct group_confirm *)task;
     struct group *group = confirm->group;
-    if (group->node == NULL || !group->led) {
+    if (group->node == NULL || !group->led || atomic_load(&group->has_resigned)) {
         tell_all(group, confirm, false);
         return;
     }

@@ -72,11 +72,23 @@ static void end_list(struct group *group)
 static void to_memory(struct loop_task *task)
 {
     struct group *group = container_of(task, struct group, follow.to_memory);
+    group->follow.has_parked = group->follow.is_paused;
+    if (group->follow.has_parked) {
+        return;
+    }
     if (!atomic_load(&group->stopping)) {
         group->events.on_news(group->events.arg, &group->follow.news);
         see_rest(&group->follow.news);
     }
     loop_post(group->loop, &group->follow.from_memory);
+}
+
+void group_follow_again(struct group *group)
+{
+    group->follow.is_paused = false;
+    if (group->follow.has_parked) {
+        to_memory(&group->follow.to_memory);
+    }
 }
 
 /* ---- how old it is ------------------------------------------------------------------------- */

@@ -63,9 +63,19 @@ struct group_follow {
     uint64_t asked_index; /* 0: nothing is waited for */
     uint64_t asked_ms;
     bool asking;
-    uint64_t asking_ms;        /* since when */
-    bool yields;               /* to a warmer follower, in elections */
-    _Atomic uint64_t as_of_ms; /* any thread */
+    uint64_t asking_ms;         /* since when */
+    bool yields;                /* to a warmer follower, in elections */
+    _Atomic uint64_t as_of_ms;  /* any thread */
+    bool is_paused, has_parked; /* the metadata loop: to_memory waits for group_follow_again */
+};
+
+/* A transfer that waits for the leader to resign. The raft loop. */
+struct group_resignation {
+    raft_node_done *done; /* NULL: none waits */
+    void *arg;
+    uint64_t to;
+    uint64_t until_ms;
+    struct loop_task ask, answer;
 };
 
 /* Requests to confirm that this master still leads. The raft loop. */
@@ -107,6 +117,8 @@ struct group {
     struct group_follow follow;
     struct group_confirms confirms;
     struct change_op *waiting_change; /* for the next tick; NULL: none */
+    struct group_resignation resignation;
+    atomic_bool has_resigned; /* from on_resign until it is elected again */
     struct group_behind behind;
     struct backup_giver giver; /* of the database, to members that are behind */
     struct loop_task hand_over;
@@ -120,7 +132,7 @@ struct group {
     uint64_t elected_term;
     struct raft_node_leader leader;
     uint64_t hello_at_ms;
-    bool led;
+    bool led; /* memory may be ahead of the log */
     uint32_t lead_term;
     uint64_t anew_at_ms;    /* once it is lost: on_anew comes then at the latest */
     uint64_t load_until_ms; /* deadline of a load that waits for an entry; 0: none */
@@ -253,6 +265,13 @@ void group_stall_tick(struct group *group, uint64_t now_ms);
 void group_change_end(struct group *group);
 /* Handles INVITE on a new master. */
 void group_invited(struct group *group, struct rpc_request *take_request);
+
+/* ---- group_resign.c ---- */
+/* As raft_node_transfer, but the leader resigns first. done may be called from within. */
+void group_transfer(struct group *group, uint64_t to, raft_node_done *done, void *arg);
+void group_resign_tick(struct group *group, uint64_t now_ms);
+/* Ends a waiting transfer with CANCELLED. */
+void group_resign_end(struct group *group);
 
 /* ---- group_status.c ---- */
 const char *group_role_name(enum raft_node_role role);

@@ -72,8 +72,9 @@ static enum gfs_err propose_once(struct group *group, const uint8_t *data, size_
 }
 
 /* After a failed proposal it is unknown whether the entry is in the log. The program will restart
- * (on_anew), so block until then or until it stops. Only a load returns early. */
-static enum gfs_err group_propose(struct group *group, const uint8_t *data, size_t len_bytes)
+ * (on_anew), so block until then or until it stops, unless the metadata loop may be waiting. */
+static enum gfs_err group_propose(struct group *group, const uint8_t *data, size_t len_bytes,
+                                  bool may_be_awaited)
 {
     bool is_loading = loop_is_current(group->options.loop);
     uint64_t until_ms = is_loading ? loop_now_ms() + JOURNAL_LOAD_MS : 0;
@@ -90,7 +91,7 @@ static enum gfs_err group_propose(struct group *group, const uint8_t *data, size
     }
     pthread_mutex_lock(&group->lock);
     while (!atomic_load(&group->stopping) && !atomic_load(&group->failed) &&
-           !(is_loading && atomic_load(&group->lost))) {
+           !((is_loading || may_be_awaited) && atomic_load(&group->lost))) {
         pthread_cond_wait(&group->stopped, &group->lock);
     }
     pthread_mutex_unlock(&group->lock);
@@ -108,7 +109,7 @@ static enum gfs_err group_commit(void *arg, const struct changes *const *list, s
     enum gfs_err err = GFS_OK;
     size_t len_bytes;
     while (err == GFS_OK && (len_bytes = entry_cut_next(&cut, entry)) > 0) {
-        err = group_propose(group, entry, len_bytes);
+        err = group_propose(group, entry, len_bytes, false);
     }
     free(entry);
     return err;
@@ -133,7 +134,7 @@ enum gfs_err group_epoch_next(void *arg, uint32_t least, uint32_t *ret_epoch)
     }
     uint8_t entry[ENTRY_EPOCH_BYTES];
     entry_put_epoch(kept + 1, entry);
-    err = group_propose(group, entry, sizeof(entry));
+    err = group_propose(group, entry, sizeof(entry), true); /* by service_join */
     if (err == GFS_OK) {
         *ret_epoch = kept + 1;
     }

@@ -125,7 +125,8 @@ static void on_role(void *arg, enum raft_node_role role, uint64_t term,
         return;
     }
     tell_standing(group);
-    if (role == RAFT_NODE_LEADER && !group->led) {
+    if (role == RAFT_NODE_LEADER && term != group->lead_term) {
+        atomic_store(&group->has_resigned, false);
         group->led = true;
         group->lead_term = (uint32_t)term;
         group_format_refresh(group);
@@ -179,6 +180,7 @@ static void on_tick(struct loop_timer *timer)
     }
     group_follow_tick(group);
     group_change_tick(group);
+    group_resign_tick(group, now_ms);
     group_stall_tick(group, now_ms);
     group_behind_tick(group, now_ms);
     if (group->leader.id == 0) {
@@ -376,6 +378,7 @@ static void end_task(struct loop_task *task)
     replica_stop(group->replica); /* it may be reading entries of the log */
     raft_node_free(group->node);
     group->node = NULL;
+    group_resign_end(group);
     group_change_end(group);
     pthread_mutex_lock(&group->lock);
     ending->done = true;

@@ -10,9 +10,11 @@ void group_redirect(struct group *group, struct rpc_request *take_request)
     pthread_mutex_lock(&group->lock);
     strcpy(leader, group->leader_addr);
     strcpy(why, group->why);
-    bool loading = group->leading && !atomic_load(&group->lost);
+    bool leading = group->leading && !atomic_load(&group->lost);
     pthread_mutex_unlock(&group->lock);
-    if (loading) {
+    if (leading && atomic_load(&group->has_resigned)) {
+        rpc_reply_not_leader(take_request, NULL, "the leader is handing over");
+    } else if (leading) {
         rpc_reply_error(take_request, GFS_ERR_STARTING, GROUP_LOADING_MS,
                         "the new leader is loading");
     } else {
@@ -46,5 +48,6 @@ void group_set_cluster(struct group *group, const uint8_t cluster_id[GFS_UUID_BY
 bool group_leads(const void *arg)
 {
     const struct group *group = arg;
-    return group->node != NULL && loop_now_ms() < raft_node_leads_until_ms(group->node);
+    return group->node != NULL && !atomic_load(&group->has_resigned) &&
+           loop_now_ms() < raft_node_leads_until_ms(group->node);
 }

@@ -85,6 +85,9 @@ void raft_core_set_yields(struct raft_core *core, bool yields);
 /* UNFIT is for ever. */
 void raft_core_set_fitness(struct raft_core *core, enum raft_node_fitness fitness);
 
+enum gfs_err raft_core_check_transfer(struct raft_core *core, uint64_t now_ms,
+                                      uint64_t id) GFS_MUST_CHECK;
+void raft_core_step_down(struct raft_core *core, uint64_t now_ms);
 /* Ends a change that is under way at once, with CANCELLED. */
 enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_t id,
                                 raft_node_done *done, void *arg) GFS_MUST_CHECK;

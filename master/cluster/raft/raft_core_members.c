@@ -139,8 +139,7 @@ static uint64_t find_next(struct raft_core *core, uint64_t id)
     return next;
 }
 
-enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_t id,
-                                raft_node_done *done, void *arg)
+enum gfs_err raft_core_check_transfer(struct raft_core *core, uint64_t now_ms, uint64_t id)
 {
     core->now_ms = now_ms;
     if (core->failed || core->role != RAFT_NODE_LEADER || raft_lib_state(core) != RAFT_LEADER) {
@@ -152,10 +151,26 @@ enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_
     if (id != 0 && raft_core_server(core, id) == NULL) {
         return GFS_ERR_NOT_FOUND;
     }
-    uint64_t next = find_next(core, id);
-    if (next == 0) {
-        return GFS_ERR_CANNOT_MEET;
+    return find_next(core, id) != 0 ? GFS_OK : GFS_ERR_CANNOT_MEET;
+}
+
+void raft_core_step_down(struct raft_core *core, uint64_t now_ms)
+{
+    enum gfs_err err = raft_core_check_transfer(core, now_ms, 0);
+    if (err != GFS_ERR_NOT_LEADER && err != GFS_ERR_BUSY) {
+        core->steps_down = true;
+        core->pump(core);
     }
+}
+
+enum gfs_err raft_core_transfer(struct raft_core *core, uint64_t now_ms, uint64_t id,
+                                raft_node_done *done, void *arg)
+{
+    enum gfs_err err = raft_core_check_transfer(core, now_ms, id);
+    if (err != GFS_OK) {
+        return err;
+    }
+    uint64_t next = find_next(core, id);
     raft_core_end_change(core, GFS_ERR_CANCELLED);
     set_change(core, next, done, arg);
     core->change.transfers = true;

@@ -123,6 +123,10 @@ void raft_node_add(struct raft_node *node, uint64_t id, const char *address, raf
                    void *arg);
 void raft_node_remove(struct raft_node *node, uint64_t id, raft_node_done *done, void *arg);
 void raft_node_transfer(struct raft_node *node, uint64_t to, raft_node_done *done, void *arg);
+/* The error with which a transfer would be refused now. */
+enum gfs_err raft_node_check_transfer(struct raft_node *node, uint64_t to) GFS_MUST_CHECK;
+/* A leader becomes a follower, and the group elects. Does nothing during a transfer. */
+void raft_node_step_down(struct raft_node *node);
 
 /* A member that yields counts as COLD at best, and asks for votes only if the others have failed to
  * elect a leader for several election timeouts. It still votes, and accepts a transfer. */

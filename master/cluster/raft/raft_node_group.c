@@ -100,6 +100,20 @@ void raft_node_transfer(struct raft_node *node, uint64_t to, raft_node_done *don
     node_answer(node, err, done, arg);
 }
 
+enum gfs_err raft_node_check_transfer(struct raft_node *node, uint64_t to)
+{
+    return raft_node_works(node) ? raft_core_check_transfer(node->core, loop_now_ms(), to)
+                                 : GFS_ERR_NOT_LEADER;
+}
+
+void raft_node_step_down(struct raft_node *node)
+{
+    if (raft_node_works(node)) {
+        raft_core_step_down(node->core, loop_now_ms());
+        raft_node_moved(node);
+    }
+}
+
 void raft_node_set_yields(struct raft_node *node, bool yields)
 {
     if (raft_node_works(node)) {

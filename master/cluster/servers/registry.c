@@ -309,8 +309,8 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
     server->missed_deletions = record->missed_deletions;
     server->credential_until_s = record->credential_until_s;
     server->maintenance_until_ms = record->maintenance_until_ms;
+    registry->forgotten_count += record->forgotten - server->forgotten;
     server->forgotten = record->forgotten;
-    registry->forgotten_count += record->forgotten;
     server->down_saved = record->down;
     server->down_since_ms = record->down ? record->down_since_ms : now_ms;
     server->heard_ms = now_ms;
@@ -323,6 +323,29 @@ void registry_lead(struct registry *registry)
         registry->servers[i]->only_heard = true; /* unless the records have it */
         registry->servers[i]->unsaved = false;
         registry->servers[i]->met = false;
+    }
+}
+
+void registry_follow(struct registry *registry, uint64_t dead_after_ms)
+{
+    assert(registry->up_count == 0);
+    registry->dead_after_ms = dead_after_ms;
+    for (size_t i = 0; i < registry->count; i++) {
+        struct registry_server *server = registry->servers[i];
+        const struct registry_server was = *server;
+        *server = (struct registry_server){.slot = was.slot,
+                                           .rack_id = was.rack_id,
+                                           .machine_id = was.machine_id,
+                                           .forgotten = was.forgotten,
+                                           .known = was.known,
+                                           .down_since_ms = was.down_since_ms,
+                                           .by_uuid = was.by_uuid};
+        memcpy(server->uuid, was.uuid, GFS_UUID_BYTES);
+        COPY_TEXT(server->id, was.id);
+        COPY_TEXT(server->addr, was.addr);
+        COPY_TEXT(server->rack, was.rack);
+        COPY_TEXT(server->machine, was.machine);
+        set_host(server, was.host);
     }
 }
 

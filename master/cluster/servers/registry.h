@@ -218,6 +218,9 @@ enum gfs_err registry_restore(struct registry *registry, const struct registry_r
 /* Call when a follower becomes leader, before the records are restored: what it heard from servers
  * may miss chunks placed since. */
 void registry_lead(struct registry *registry);
+/* Call when a leader becomes a follower. Each server keeps its slot, its names and whether its
+ * replicas are known. REQUIRES: none is up. */
+void registry_follow(struct registry *registry, uint64_t dead_after_ms);
 /* Whether its record must be written. Never for a server that no leader accepted: the record would
  * make the next leader accept it. */
 bool registry_is_to_save(const struct registry_server *server);

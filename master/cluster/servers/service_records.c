@@ -206,7 +206,11 @@ static void each_second(struct service *service)
 static void release(struct service *service)
 {
     collect_free(service_collect(service));
-    registry_release(service_registry(service));
+    if (service_parts(service)->registry != NULL) {
+        *service_parts(service)->registry = *service_registry(service);
+    } else {
+        registry_release(service_registry(service));
+    }
 }
 
 const struct master_module servers_module = {

@@ -1,4 +1,5 @@
 /* See shadow.h. Handles chunkservers' messages; the reads are in service_shadow_reads.c. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -277,7 +278,7 @@ bool shadow_takes(const struct rpc_request *request)
 static void handle(struct shadow *shadow, struct rpc_request *take_request)
 {
     if (shadow->over) {
-        service_refuse(take_request, GFS_ERR_NOT_LEADER, "this master is becoming the leader");
+        service_refuse(take_request, GFS_ERR_NOT_LEADER, "this master is changing its role");
         return;
     }
     if (shadow->ns == NULL) {
@@ -393,9 +394,22 @@ void shadow_set(struct shadow *shadow, struct namespace *ns)
     shadow->ns = ns;
 }
 
-void shadow_end(struct shadow *shadow, struct registry *ret_registry)
+struct registry *shadow_end(struct shadow *shadow)
 {
-    shadow_stop(shadow);
-    *ret_registry = shadow->registry;
-    registry_init(&shadow->registry, shadow->registry.dead_after_ms);
+    shadow->over = true;
+    loop_timer_disarm(&shadow->tick);
+    drop_links(shadow);
+    return &shadow->registry;
+}
+
+void shadow_resume(struct shadow *shadow, struct namespace *ns)
+{
+    const struct master_options *options = shadow->parts.options;
+    assert(shadow->over);
+    registry_follow(&shadow->registry, options->heartbeat_ms * options->dead_missed);
+    memset(shadow->early, 0, sizeof(shadow->early));
+    shadow->pace = (struct report_pace){0};
+    shadow->ns = ns;
+    shadow->over = false;
+    on_tick(&shadow->tick);
 }

@@ -59,8 +59,10 @@ void shadow_set(struct shadow *shadow, struct namespace *ns);
 bool shadow_looks_empty(const struct shadow *shadow);
 /* The timer ends; nothing is served. */
 void shadow_stop(struct shadow *shadow);
-/* This master now leads: stops serving and hands over the registry. Its chunkservers count as down
- * until they register with the service. */
-void shadow_end(struct shadow *shadow, struct registry *ret_registry);
+/* This master now leads: stops serving. Returns the registry, for service_parts. Its chunkservers
+ * count as down until they register with the service. */
+struct registry *shadow_end(struct shadow *shadow);
+/* The service is freed, and this master follows again. The locations in ns stay valid. */
+void shadow_resume(struct shadow *shadow, struct namespace *ns);
 
 #endif

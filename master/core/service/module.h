@@ -41,7 +41,7 @@ struct master_module {
     /* In reverse order, and also after an `init` that has failed. See service_stop and the like. */
     void (*stop)(struct service *service);
     void (*join)(struct service *service);
-    void (*release)(struct service *service);
+    void (*release)(struct service *service); /* the process may go on as a follower */
 
     /* ---- the stages of a request: pipeline.h ---- */
     /* False: it has taken the request, to refuse it or to pass it to pipeline_restart. */

@@ -89,7 +89,7 @@ struct service_parts {
     struct audit *audit;           /* set by the option audit; may be NULL */
     struct foreign *foreign;       /* chunkservers of another cluster; may be NULL */
     struct service_group group;
-    /* Chunkservers known from this master's time as a follower, taken over; may be NULL. */
+    /* Chunkservers known from this master's time as a follower, until service_free; may be NULL. */
     struct registry *registry;
 };
 
@@ -98,13 +98,16 @@ struct service;
 /* On the loop's thread, before it runs. */
 enum gfs_err service_new(const struct service_parts *parts,
                          struct service **ret_service) GFS_MUST_CHECK;
-/* Call after service_stop and after freeing the loop, whose mailbox may still hold tasks owned by
- * the service. NULL is fine. */
+/* Call after service_join, when no loop's mailbox holds a task of the service. Options and uptime
+ * are then as a follower has them. NULL is fine. */
 void service_free(struct service *service);
 /* Answers STOPPING to new requests and to those waiting for leases; stops the timers. */
 void service_stop(struct service *service);
-/* Call after service_stop, once the loop has ended but before it is freed: joins threads that may
- * still use the disk and post to the loop. NULL is fine. */
+/* After service_stop: closes the chunkservers' connections, which ends the calls to them. True:
+ * all are closed, and the journal has committed every change in memory. */
+bool service_wind_down(struct service *service);
+/* After service_stop: joins threads that may still use the disk and post to the loop. NULL is
+ * fine. */
 void service_join(struct service *service);
 #define SERVICE_WARNING_BYTES 160u
 /* True while the journal is stalled; ret_text then says why and what to do, and is empty otherwise.
@@ -121,7 +124,7 @@ enum gfs_err service_authorize_public(struct namespace *ns, const struct ns_user
                                       const ProtobufCMessage *msg) GFS_MUST_CHECK;
 /* No request waits for anything any more. */
 bool service_is_idle(const struct service *service);
-/* rpc_events; arg is the service. */
+/* rpc_events; arg is the service, and may be NULL for service_on_close. */
 void service_on_request(void *arg, struct rpc_request *take_request);
 void service_on_close(void *arg, struct rpc_conn *conn);
 

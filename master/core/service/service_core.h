@@ -23,6 +23,7 @@ struct service {
     const struct request *current; /* NULL: none */
     uint64_t request_us;           /* when it began */
     struct op *reads;              /* whose replies wait for the journal */
+    struct peer *peers;            /* connections whose end the modules await */
     struct service_works works;
     struct loop_timer timer;
     uint64_t random_state;

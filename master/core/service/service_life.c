@@ -1,6 +1,8 @@
 #include "service.h"
 
+#include <assert.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "common/base/base.h"
 #include "master/core/journal/journal.h"
@@ -20,28 +22,40 @@ static void request_task(struct loop_task *task)
 struct peer {
     struct service *service;
     struct rpc_conn *conn;
-    struct loop_task task;
+    struct loop_task opened, closed;
+    struct peer *prev, *next; /* the metadata loop */
 };
 
-static void watch_conn(struct service *service, struct rpc_conn *conn)
+static void open_task(struct loop_task *task)
+{
+    struct peer *peer = container_of(task, struct peer, opened);
+    DL_APPEND(peer->service->peers, peer);
+}
+
+/* False: out of memory. */
+static bool watch_conn(struct service *service, struct rpc_conn *conn)
 {
     if (rpc_conn_user(conn) != NULL) {
-        return;
+        return true;
     }
-    struct peer *peer = calloc(1, sizeof(*peer));
-    if (peer != NULL) { /* without it, the heartbeat timeout notices the close */
-        peer->service = service;
-        peer->conn = conn;
-        rpc_conn_set_user(conn, peer);
+    struct peer *peer = malloc(sizeof(*peer));
+    if (peer == NULL) {
+        return false;
     }
+    *peer = (struct peer){.service = service, .conn = rpc_conn_ref(conn), .opened.fn = open_task};
+    rpc_conn_set_user(conn, peer);
+    loop_post(service->parts.loop, &peer->opened);
+    return true;
 }
 
 void service_on_request(void *arg, struct rpc_request *take_request)
 {
     struct service *service = arg;
     const struct request_type *type = request_type_of(take_request->type);
-    if (type != NULL && (type->flags & REQUEST_WATCHES_CONN) != 0) {
-        watch_conn(service, take_request->conn);
+    if (type != NULL && (type->flags & REQUEST_WATCHES_CONN) != 0 &&
+        !watch_conn(service, take_request->conn)) {
+        service_refuse(take_request, GFS_ERR_BUSY, "the master is out of memory");
+        return;
     }
     if (loop_is_current(service->parts.loop)) {
         pipeline_receive(service, take_request);
@@ -54,25 +68,24 @@ void service_on_request(void *arg, struct rpc_request *take_request)
 
 static void close_task(struct loop_task *task)
 {
-    struct peer *peer = container_of(task, struct peer, task);
+    struct peer *peer = container_of(task, struct peer, closed);
     FOR_MODULES_WITH (closed) {
         module->closed(peer->service, peer->conn);
     }
+    DL_DELETE(peer->service->peers, peer);
     rpc_conn_unref(peer->conn);
     free(peer);
 }
 
 void service_on_close(void *arg, struct rpc_conn *conn)
 {
-    struct service *service = arg;
     struct peer *peer = rpc_conn_user(conn);
     if (peer == NULL) {
         return;
     }
     rpc_conn_set_user(conn, NULL);
-    rpc_conn_ref(conn);
-    peer->task.fn = close_task;
-    loop_post(service->parts.loop, &peer->task);
+    peer->closed.fn = close_task;
+    loop_post(peer->service->parts.loop, &peer->closed);
 }
 
 /* ---- life ---------------------------------------------------------------------------------- */
@@ -158,6 +171,17 @@ bool service_is_idle(const struct service *service)
 {
     const struct journal *journal = service->parts.journal;
     return service->op_count == 0 && journal_durable(journal) == journal_appended(journal);
+}
+
+bool service_wind_down(struct service *service)
+{
+    assert(service->stopping);
+    for (const struct peer *peer = service->peers; peer != NULL; peer = peer->next) {
+        rpc_conn_close(peer->conn);
+    }
+    journal_hurry(service->parts.journal);
+    return service->peers == NULL && service_is_idle(service) && changes_empty(&service->changes) &&
+           !journal_failed(service->parts.journal);
 }
 
 void service_join(struct service *service)

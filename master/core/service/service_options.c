@@ -4,6 +4,7 @@
  * at once; the reply waits until it is durable. A stored value that this program no longer accepts
  * is skipped at startup.
  */
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -153,6 +154,22 @@ static enum gfs_err service_options_init(struct service *service)
 {
     module_options(service)->started = *service->parts.options;
     return GFS_OK;
+}
+
+/* Another leader may unset them. */
+static void forget_set_options(struct service *service)
+{
+    for (size_t i = 0; i < OPTIONS_COUNT; i++) {
+        char text[OPTIONS_TEXT_BYTES], why[CONFIG_REASON_BYTES];
+        if (module_options(service)->set[i]) {
+            config_format(&OPTIONS[i], &module_options(service)->started, text);
+            enum gfs_err err = config_set_live(&master_options_program, service->parts.options,
+                                               OPTIONS[i].name, text, why);
+            assert(err == GFS_OK);
+        }
+    }
+    derive_memory(service->parts.options);
+    apply(service);
 }
 
 bool service_option_reload(struct service *service, const char *name, const char *text,
@@ -360,4 +377,5 @@ const struct master_module options_module = {
     .load = take_over,
     .start = apply,
     .configure = apply,
+    .release = forget_set_options,
 };

@@ -35,4 +35,11 @@ enum gfs_err follow_changes(struct namespace *ns, struct opwindow *window,
                             const struct changes *changes, int64_t now_ms,
                             char *ret_detail) GFS_MUST_CHECK;
 
+struct ns_demotion {
+    uint32_t inode_at, rare_at;
+};
+/* Turns a leader's memory into a follower's, a slice with each call. *inout_progress begins zeroed.
+ * True: it is done. Locations stay. REQUIRES: the database has all its changes, and no other. */
+bool ns_demote(struct namespace *ns, struct ns_demotion *inout_progress);
+
 #endif

@@ -131,6 +131,23 @@ void rare_set_retained(struct namespace *ns, struct inode *file, bool is_retaine
     file->retained = is_retained;
 }
 
+bool rare_retain_all(struct namespace *ns, uint32_t *inout_at, uint32_t max)
+{
+    ns->retention.expire_at = 0;
+    ns->retention.expire_uptime_ms = 0;
+    for (uint32_t i = 0; i < max; i++) {
+        struct inode *inode = ns->retention.records > 0 ? rare_next(ns, inout_at) : NULL;
+        if (inode == NULL) {
+            return true;
+        }
+        const Gfs__RareRecord *record = dedup_peek(&ns->rare.dedup, item_at(ns, *inout_at)->record);
+        if (record->retention != NULL && !inode->is_dir && !inode->saved) {
+            rare_set_retained(ns, inode, true);
+        }
+    }
+    return false;
+}
+
 static void add_retention(struct namespace *ns, struct inode *inode,
                           const Gfs__RetentionRecord *record)
 {

@@ -45,6 +45,9 @@ void rare_drop(struct namespace *ns, struct inode *inode);
 struct inode *rare_next(const struct namespace *ns, uint32_t *inout_at);
 /* Sets file->retained, and counts it in the directories above all its names. */
 void rare_set_retained(struct namespace *ns, struct inode *file, bool is_retained);
+/* Sets it again on the files whose retention has expired, as a load does. Looks at `max` records
+ * after *inout_at. True: there are no more. */
+bool rare_retain_all(struct namespace *ns, uint32_t *inout_at, uint32_t max);
 uint64_t rare_stored_bytes(const struct namespace *ns); /* of all records, packed */
 
 #endif

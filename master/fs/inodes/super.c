@@ -19,6 +19,19 @@ enum gfs_err ns_start(struct namespace *ns, struct changes *changes)
     return err;
 }
 
+void ns_stop(struct namespace *ns)
+{
+    assert(ns->inode_ids.limit != 0 && ns->handle_ids.limit != 0);
+    assert(ns->pending == NULL && ns->recounted == NULL && ns->observer == NULL);
+    assert(ns->exemptions == 0 && ns->saved.views == 0);
+    ns->inode_ids = (struct ns_ids){.next = ns->inode_ids.limit};
+    ns->handle_ids = (struct ns_ids){.next = ns->handle_ids.limit};
+    ns->open_files.holds_all = false;
+    ns->open_files.reservations.count = 0;
+    ns->open_files.reservations.bytes = 0;
+    ns->goals.walk.top = 0;
+}
+
 #define BEGIN_AGAIN_INODES  (1ull << 32)
 #define BEGIN_AGAIN_HANDLES (1ull << 40)
 

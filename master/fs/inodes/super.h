@@ -12,6 +12,9 @@
  * too): ids that a crash made unknown are then never given out again. */
 enum gfs_err ns_start(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 
+/* For ns_demote: gives up the rest of those ids, and what only changes need. */
+void ns_stop(struct namespace *ns);
+
 /* For a restored or rebuilt namespace: moves its ids far past any that the lost master may have
  * given out. TOO_LARGE: there are none left. */
 enum gfs_err ns_begin_again(struct namespace *ns, const struct ns_origin *origin,

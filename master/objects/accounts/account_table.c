@@ -7,7 +7,6 @@
 
 #include "common/pack/pack.h"
 
-#define KEY_MAX_BYTES (RECORD_ACCOUNT_HEAD_BYTES + ACCOUNT_ID_BYTES)
 #define ALLOW(actions)                                                                      \
     "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Action\":[" actions \
     "],\"Resource\":[\"arn:aws:s3:::*\"]}]}"
@@ -210,7 +209,7 @@ static void erase(struct accounts *accounts, const Gfs__Account *account)
     gfs__account__free_unpacked((Gfs__Account *)account, NULL);
 }
 
-static size_t key_of(const Gfs__Account *account, uint8_t ret_key[KEY_MAX_BYTES])
+size_t account_record_key(const Gfs__Account *account, uint8_t ret_key[ACCOUNT_RECORD_KEY_BYTES])
 {
     ret_key[0] = RECORD_KIND_ACCOUNT;
     le32_put(ret_key + 1, account->id[0] == ACCOUNT_USER ? account->number : 0);
@@ -225,8 +224,8 @@ static void forget_oldest_key(struct accounts *accounts, struct changes *changes
     size_t at = index_after(accounts, ACCOUNTS_BY_NUMBER, &first);
     if (index_after(accounts, ACCOUNTS_BY_NUMBER, &next) - at >= ACCOUNT_KEYS_MAX) {
         const Gfs__Account *oldest = accounts->sorted[ACCOUNTS_BY_NUMBER][at];
-        uint8_t key[KEY_MAX_BYTES];
-        changes_delete(changes, key, key_of(oldest, key));
+        uint8_t key[ACCOUNT_RECORD_KEY_BYTES];
+        changes_delete(changes, key, account_record_key(oldest, key));
         erase(accounts, oldest);
     }
 }
@@ -235,7 +234,7 @@ enum gfs_err accounts_replace(struct accounts *accounts, const Gfs__Account *acc
                               struct changes *changes)
 {
     assert(account_is_whole(account));
-    uint8_t key[KEY_MAX_BYTES];
+    uint8_t key[ACCOUNT_RECORD_KEY_BYTES];
     size_t bytes = 2 * (CHANGES_HEAD_BYTES + sizeof(key)) + gfs__account__get_packed_size(account);
     Gfs__Account *copy =
         changes_reserve(changes, bytes) == GFS_OK ? (void *)pack_copy(&account->base) : NULL;
@@ -248,13 +247,13 @@ enum gfs_err accounts_replace(struct accounts *accounts, const Gfs__Account *acc
     }
     accounts->change_count += (old == NULL || !account_is_same(old, copy));
     if (old != NULL && old->number != copy->number && copy->id[0] == ACCOUNT_USER) {
-        changes_delete(changes, key, key_of(old, key));
+        changes_delete(changes, key, account_record_key(old, key));
     }
     if (old != NULL) {
         erase(accounts, old);
     }
     insert(accounts, copy, true);
-    record_put(changes, key, key_of(copy, key), &copy->base);
+    record_put(changes, key, account_record_key(copy, key), &copy->base);
     return GFS_OK;
 }
 

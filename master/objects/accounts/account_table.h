@@ -45,6 +45,8 @@ char *account_id(char buffer[ACCOUNT_ID_BYTES + 1], enum account_kind kind, cons
 #define ACCOUNT_ID(kind, name) account_id((char[ACCOUNT_ID_BYTES + 1]){0}, kind, name)
 
 /* These return NULL if there is none. Only the first three return removed records. */
+#define ACCOUNT_RECORD_KEY_BYTES (RECORD_ACCOUNT_HEAD_BYTES + ACCOUNT_ID_BYTES)
+size_t account_record_key(const Gfs__Account *account, uint8_t ret_key[ACCOUNT_RECORD_KEY_BYTES]);
 const Gfs__Account *accounts_stored(const struct accounts *accounts, const char *id);
 const Gfs__Account *accounts_stored_after(const struct accounts *accounts, const char *id);
 /* The same for a standby, from the id "" on. Policies come first, because their documents decide

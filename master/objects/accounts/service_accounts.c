@@ -99,8 +99,15 @@ static void start(struct service *service)
     accounts_start(module_accounts(service));
 }
 
+/* A follower must know of the users that were made while it led. */
 static void release(struct service *service)
 {
+    const struct accounts *accounts = module_accounts(service);
+    for (const Gfs__Account *user = accounts_stored_after(accounts, ACCOUNT_ID(ACCOUNT_USER, ""));
+         user != NULL; user = accounts_stored_after(accounts, user->id)) {
+        uint8_t key[ACCOUNT_RECORD_KEY_BYTES];
+        ns_note_account(service_ns(service), key, account_record_key(user, key));
+    }
     accounts_release(module_accounts(service));
 }
 
