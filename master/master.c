@@ -520,6 +520,7 @@ static bool start_net(struct master *master)
     struct rpc_limits limits = {
         .conn_max = (uint32_t)master->options->conn_max,
         .conn_below = master->conn_below,
+        .handshake_threads = cores_usable() - 1,
         .moves_to = master->group != NULL && master->net_count == 0 ? master->loop : NULL,
         .stats = master->stats,
         .slow = &master->slow,

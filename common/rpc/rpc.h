@@ -15,8 +15,8 @@
  * may send, is answered with VERSION.
  *
  * With credentials (common/auth) there is a TLS handshake before the hello, and the role that a
- * peer claims must be that of its certificate. A server handles connections before their hello on a
- * separate, low-priority thread, so handshakes take no time from requests.
+ * peer claims must be that of its certificate. A server handles connections before their hello on
+ * separate threads, so handshakes do not hold up requests.
  *
  * Every connection has limits: requests being served, bytes of their payloads, bytes of replies not
  * yet sent. At a limit the connection is not read until usage drops: back-pressure, not growth.
@@ -319,6 +319,8 @@ struct rpc_limits {            /* 0: default */
     uint64_t request_bytes;    /* payload bytes of requests being served per connection, 32 MiB */
     uint64_t reply_bytes;      /* unsent per connection, 32 MiB */
     uint32_t hello_timeout_ms; /* a connection that has not said hello is ended, 5000 */
+    /* Of a server with credentials, beside the one of low priority: 1 by default, 8 at most. */
+    uint32_t handshake_threads;
     uint32_t frame_timeout_ms; /* a frame begun must end, 60000 */
     uint32_t idle_timeout_ms;  /* a client's connection that is not used is closed, 300000 */
     uint64_t total_bytes;      /* of requests being served by all connections, 256 MiB */

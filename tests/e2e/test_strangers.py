@@ -2,8 +2,10 @@
 nobody who is at work, and new clients get in."""
 
 import contextlib
+import ctypes
 import glob
 import os
+import pathlib
 import select
 import signal
 import socket
@@ -93,6 +95,32 @@ def test_handshakes_are_made_by_a_thread_that_gives_way(secure):
         assert now["door"][1] == 10
         # On a busy machine the strangers take so long that the other threads' idle work adds up.
         assert not BENCHMARK or spent["door"] > 0.7 * sum(spent.values()), (daemon.name, spent)
+
+
+@contextlib.contextmanager
+def starved(daemon, name):
+    """The thread of that name gets no processor time, as on a machine that is overloaded."""
+    seize, interrupt, detach, wait_all = 0x4206, 0x4207, 17, 0x40000000
+    thread, = [path.parent for path in pathlib.Path(f"/proc/{daemon.pid}/task").glob("*/comm")
+               if path.read_text() == name + "\n"]
+    wait_until(lambda: "State:\tS" in (thread / "status").read_text(), "the thread is idle")
+    ptrace, tid = ctypes.CDLL(None).ptrace, int(thread.name)
+    if ptrace(seize, tid, None, None) != 0:
+        pytest.skip("ptrace is not permitted")
+    assert ptrace(interrupt, tid, None, None) == 0
+    os.waitpid(tid, wait_all)
+    try:
+        yield
+    finally:
+        ptrace(detach, tid, None, None)
+
+
+def test_clients_get_in_while_the_thread_that_gives_way_starves(secure):
+    with starved(secure.master, "door"):
+        for _ in range(100):  # more than any credit
+            with gfs.connect(secure.master.addr) as fs:
+                fs.stat("/")
+    assert threads(secure.master)["handshake"][1] == threads(secure.master)["gfs-master"][1]
 
 
 def test_a_long_backlog_loses_its_oldest_connections(secure):
