@@ -22,6 +22,13 @@ GFSCTL, GROW = BUILD / "bin/gfsctl", BUILD / "bin/gfs-grow"
 MACHINES = (1, 2, 3)
 
 
+def build_last_release() -> pathlib.Path:
+    """Returns the directory of its programs."""
+    name = (ROOT / "tests/upgrade/releases").read_text().split()[-1]
+    run(ROOT / "tools/before.sh", name, timeout_s=7200)
+    return BUILD / "releases" / name / "build/bin"
+
+
 class Players:
     """A gfs-grow that plays chunkservers or mounts, and its latest totals."""
 
@@ -43,12 +50,17 @@ class Players:
 class Master:
     def __init__(self, folder: pathlib.Path, number: int):
         self.folder = folder
+        self.number = number
         self.state = folder / f"machine{number}"
         self.host = f"127.0.0.{number}"
 
     @property
     def pid(self) -> int:
         return int((self.state / "master.pid").read_text())
+
+    def events(self, name: str) -> list[str]:
+        lines = (self.state / "master.log").read_text().splitlines()
+        return [line for line in lines if f" event={name} " in line]
 
     def get(self, path: str) -> str:
         """Empty while the master is away."""
@@ -83,16 +95,19 @@ class Cluster:
     servers: Players
     mounts: Players
 
-    def __init__(self, args: argparse.Namespace, parent: pathlib.Path):
+    def __init__(self, args: argparse.Namespace, parent: pathlib.Path, programs: pathlib.Path):
         self.args = args
+        self.programs = programs  # of the machines and real mounts that start from now on
         self.folder = parent / "cluster"
         self.masters = [Master(self.folder, number) for number in MACHINES[:args.masters]]
         self.address = ",".join(f"{master.host}:7400" for master in self.masters)
-        self.machines: list[subprocess.Popen[bytes]] = []
+        self.machines: dict[int, subprocess.Popen[bytes]] = {}
         os.environ.update(HOME=str(self.folder), GFS_MASTER=self.address, GFS_ALWAYS_TLS="1",
                           GFS_CREDENTIAL=str(self.credential("admin")))
         shutil.rmtree(self.folder, ignore_errors=True)
         filled = parent / f"{args.masters}-{args.racks}-{args.servers}-{args.files}"
+        if programs != GFSCTL.parent:
+            filled = filled.with_suffix(f".{programs.parent.parent.name}")
         if not filled.exists():
             self.create()
             self.folder.rename(filled)
@@ -106,7 +121,7 @@ class Cluster:
         """Returns the time at which it was true."""
         deadline = time.monotonic() + self.args.patience
         while not condition():
-            for number, machine in zip(MACHINES, self.machines):
+            for number, machine in self.machines.items():
                 if machine.poll() is not None:
                     raise Failure(f"machine {number} has ended:\n{self.output(number)[-2000:]}")
             if time.monotonic() > deadline:
@@ -121,15 +136,24 @@ class Cluster:
         (self.folder / "turns").mkdir(exist_ok=True)
         host, name = f"127.0.0.{number}", f"machine{number}"
         (self.folder / name / "chunkserver.conf").write_text(f"labels = real\nrack = {name}\n")
-        words = (GFSCTL, "init" if number == 1 else "join", *arguments, "--listen", host,
-                 "--http", host, "--name", name, self.folder / name)
+        words = (self.programs / "gfsctl", "init" if number == 1 else "join", *arguments,
+                 "--listen", host, "--http", host, "--name", name, self.folder / name)
         with open(self.folder / f"{name}.out", "wb") as log:
-            self.machines.append(subprocess.Popen(
+            self.machines[number] = subprocess.Popen(
                 [str(word) for word in words], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                 env={"HOME": str(self.folder), "PATH": os.environ["PATH"],
                      "OPENSSL_CONF": os.environ["OPENSSL_CONF"],
                      "LD_PRELOAD": str(BUILD / "lib/turns.so"),
-                     "GFS_TURNS": str(self.folder / "turns")}))
+                     "GFS_TURNS": str(self.folder / "turns")})
+
+    def wait_running(self, number: int) -> None:
+        self.wait(lambda: "This machine runs" in self.output(number), f"machine {number} runs")
+
+    def restart_machine(self, number: int) -> None:
+        self.machines[number].terminate()
+        self.machines[number].wait(self.args.patience)
+        self.start_machine(number)
+        self.wait_running(number)
 
     def layout(self, files: int) -> tuple[object, ...]:
         return "--servers", self.args.servers, "--racks", self.args.racks, "--files", files
@@ -148,7 +172,7 @@ class Cluster:
         """A real one. Returns the directory whose chunks are on the real chunkservers."""
         point = self.folder / name
         point.mkdir()
-        run(BUILD / "bin/gfs-mount", "--master", self.address, point)
+        run(self.programs / "gfs-mount", "--master", self.address, point)
         return point / "real"
 
     def leader(self) -> Master:
@@ -166,14 +190,14 @@ class Cluster:
                 self.start_machine(number, "--masters", self.args.masters)
             else:
                 self.start_machine(number, (self.folder / "machine1/token").read_text().split()[0])
-            self.wait(lambda: "This machine runs" in self.output(number), f"machine {number} runs")
+            self.wait_running(number)
         run(GFSCTL, "mkdir", "/real")
         run(GFSCTL, "policy", "set", "/real", "label=real")
         self.play_servers(0)
         self.wait(lambda: self.servers["up"] == self.args.servers, "all have registered")
         time.sleep(2)
         daemons = [int(path.read_text()) for path in self.folder.glob("machine*/*.pid")]
-        children = [*self.machines, self.servers.process]
+        children = [*self.machines.values(), self.servers.process]
         for signo in (signal.SIGSTOP, signal.SIGKILL):
             for pid in [*daemons, *(child.pid for child in children)]:
                 os.kill(pid, signo)

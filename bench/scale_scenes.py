@@ -2,6 +2,7 @@
 
 import contextlib
 import fcntl
+import json
 import os
 import pathlib
 import random
@@ -18,6 +19,7 @@ from scale_cluster import GFSCTL, MACHINES, Cluster, Master, Players
 FILES_A_DIRECTORY = 1000
 BLOCK_BYTES = 4096
 TURN_MAX_MS = 20
+LAG_MAX = 100  # entries
 
 
 def seconds_of(work: Callable[[], object]) -> float:
@@ -51,7 +53,7 @@ class Scenes:
             if (self.reader / str(number)).read_bytes() != expected:
                 raise Failure(f"/real/{number} has other bytes than were written")
         for master in self.cluster.masters:
-            if "event=chunks_lost" in (master.state / "master.log").read_text():
+            if master.events("chunks_lost"):
                 raise Failure(f"the master at {master.host} has taken chunks for lost")
         if self.cluster.mounts["expired"]:
             raise Failure(f"{self.cluster.mounts['expired']} live mounts lost their sessions")
@@ -176,25 +178,43 @@ class Scenes:
             row["reported_s"] = self.all_reported() - began
 
     def transfer(self, row: Figures) -> None:
-        old, began = self.cluster.leader(), time.monotonic()
+        old = self.cluster.leader()
+        loads, readies = len(old.events("loaded")), len(old.events("standby_ready"))
+
+        def is_full_follower() -> bool:
+            if len(old.events("loaded")) > loads:
+                raise Failure("the old leader has loaded its metadata again")
+            rows = json.loads(run(GFSCTL, "--json", "masters"))
+            return len(old.events("standby_ready")) > readies and any(
+                one["addr"] == f"{old.host}:7400" and one["role"] == "follower" and
+                one["lag"] in range(LAG_MAX) for one in rows)
+        began = time.monotonic()
         run(GFSCTL, "masters", "transfer")
         self.write()
         row["write_s"] = time.monotonic() - began
+        row["follower_s"] = self.cluster.wait(is_full_follower, "the old leader follows") - began
+        if (f" reported_servers={self.args.servers + len(MACHINES)} "
+                not in old.events("standby_ready")[-1]):
+            raise Failure("the old leader lacks the locations of some chunkservers")
         self.work(2)
-        row["follower_loaded_s"] = self.cluster.wait(lambda: old.get("/readyz"), "loaded") - began
         row["reported_s"] = self.all_reported() - began
         self.all_mounted()
 
     def upgrade(self, row: Figures) -> None:
-        """Restarts what an upgrade restarts, without another version."""
-        cluster = self.cluster
-        for master in cluster.masters if self.args.masters > 1 else ():
-            pid = master.pid
-            os.kill(pid, signal.SIGTERM)
-            cluster.wait(lambda: master.get("/readyz") and master.pid != pid, "the master is back")
+        """Of a cluster that runs the last release. The leader's machine comes last."""
+        cluster, began = self.cluster, time.monotonic()
+        cluster.programs = GFSCTL.parent
+        for number in sorted(MACHINES, key=cluster.leader().number.__eq__):
+            restarted = time.monotonic()
+            cluster.restart_machine(number)
             self.work(2)
             self.all_reported()
             self.all_mounted()
+            row["machine_s"] = max(row.get("machine_s", 0), time.monotonic() - restarted)
+        row["machines_s"] = time.monotonic() - began
+        for master in cluster.masters:
+            if not (cluster.programs / "gfs-master").samefile(f"/proc/{master.pid}/exe"):
+                raise Failure(f"the master at {master.host} was not upgraded")
         with self.watching(cluster.leader(), row):
             for _ in range(3):
                 began = time.monotonic()
