@@ -11,6 +11,7 @@
  */
 #include <assert.h>
 
+#include "common/process/process.h"
 #include "group_int.h"
 
 #define RESIGN_MS 3000U
@@ -72,6 +73,7 @@ void group_resigned(struct group *group)
 void group_resign_tick(struct group *group, uint64_t now_ms)
 {
     if (group->resignation.done != NULL && now_ms >= group->resignation.until_ms) {
+        log_event(LOG_WARN, "hand_over_slow", "action=\"begins anew\"");
         transfer(group);
     }
 }
