@@ -157,6 +157,26 @@ static void test_damage_is_refused(void **state)
     fixture_close(&fx);
 }
 
+static void test_a_directory_has_no_segment_to_delete(void **state)
+{
+    struct fixture fx;
+    struct follower follower;
+    char detail[IMAGE_DETAIL_BYTES];
+    uint8_t key[RECORD_SEGMENT_KEY_BYTES] = {0};
+    fixture_open(&fx);
+    make_file(&fx, "/a", 1);
+    fixture_save(&fx);
+    follower_open(&follower, &fx);
+    record_set_key(key, RECORD_KIND_SEGMENT, NS_ROOT_INODE);
+    assert_int_equal(changes_reserve(&fx.changes, CHANGES_HEAD_BYTES + sizeof(key)), GFS_OK);
+    changes_delete(&fx.changes, key, sizeof(key));
+    assert_int_equal(follow_changes(follower.ns, follower.window, &fx.changes, fx.now_ms, detail),
+                     GFS_ERR_CORRUPT);
+    follower_close(&follower);
+    changes_clear(&fx.changes);
+    fixture_close(&fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +184,7 @@ int main(void)
         cmocka_unit_test(test_clients_of_anonymous_files_are_heard_of_anew),
         cmocka_unit_test(test_a_copy_that_inherits_a_chunk_is_known_as_its_owner),
         cmocka_unit_test(test_damage_is_refused),
+        cmocka_unit_test(test_a_directory_has_no_segment_to_delete),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -267,6 +267,9 @@ static enum gfs_err clear_segment(struct follow *follow, const struct follow_key
         return image_damage(&follow->image, &key->record, "bad segment record");
     }
     struct inode *file = inode_find(follow->ns, number_of(key));
+    if (file != NULL && file->is_dir) {
+        return image_damage(&follow->image, &key->record, "a directory has no segments");
+    }
     uint32_t first = be32_get(key->record.key + RECORD_NAME_KEY_BYTES) * NS_SEGMENT;
     for (uint32_t i = first == 0; err == GFS_OK && file != NULL && i < NS_SEGMENT; i++) {
         err = put_place(follow, key, file, first + i, 0);
