@@ -26,6 +26,11 @@ struct pack {
 size_t pack_init(struct pack *ret_pack, const ProtobufCMessage *message);
 /* Writes the same bytes as protobuf_c_message_pack. */
 void pack_write(const struct pack *pack, uint8_t *ret_bytes);
+/* Unpacks a proto3 message of numbers, lists of fixed32 and lists of messages of numbers. True:
+ * ret_message is as protobuf_c_message_unpack would make it. False: use that instead. The lists
+ * come from the allocator, which must be an arena; with NULL there may be none. */
+bool unpack_numbers(const ProtobufCMessageDescriptor *type, ProtobufCAllocator *allocator,
+                    const uint8_t *data, size_t len_bytes, void *ret_message);
 /* A deep copy, for protobuf_c_message_free_unpacked. NULL: out of memory. */
 ProtobufCMessage *pack_copy(const ProtobufCMessage *msg);
 /* Adds a copy of a page of chunkservers to *inout_all, which is NULL or a result of this function.

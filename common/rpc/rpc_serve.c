@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/pack/pack.h"
 #include "common/process/process.h"
 #include "rpc.pb-c.h"
 #include "rpc_conn.h"
@@ -189,6 +190,21 @@ static enum gfs_err rpc_serve_check(struct rpc_conn *conn, const struct rpc_type
     return rpc_secure_check_again(conn);
 }
 
+/* Reports are nearly all that a master receives while it starts. */
+static ProtobufCMessage *rpc_serve_unpack(struct rpc_in *in, const ProtobufCMessageDescriptor *type,
+                                          ProtobufCAllocator *allocator)
+{
+    size_t bytes = in->head.message_bytes;
+    ProtobufCMessage *msg = in->head.type == GFS_MSG_CHUNK_REPORT
+                                ? allocator->alloc(allocator->allocator_data, type->sizeof_message)
+                                : NULL;
+
+    if (msg && unpack_numbers(type, allocator, rpc_in_message(in), bytes, msg)) {
+        return msg;
+    }
+    return protobuf_c_message_unpack(type, allocator, bytes, rpc_in_message(in));
+}
+
 enum gfs_err rpc_serve_on_head(struct rpc_conn *conn)
 {
     const struct frame_header *head = &conn->in.head;
@@ -207,8 +223,7 @@ enum gfs_err rpc_serve_on_head(struct rpc_conn *conn)
     served = rpc_serve_new(conn, type);
     if (!served)
         return GFS_ERR_NO_MEMORY;
-    served->request.msg = protobuf_c_message_unpack(type->request, &served->arena.allocator,
-                                                    head->message_bytes, rpc_in_message(&conn->in));
+    served->request.msg = rpc_serve_unpack(&conn->in, type->request, &served->arena.allocator);
     if (!served->request.msg) {
         rpc_serve_free(served);
         return GFS_ERR_PROTO;

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/pack/pack.h"
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
-#include "scalars.h"
 
 #define SHOWN_KEY_BYTES 24U
 
@@ -53,7 +53,8 @@ enum gfs_err image_damage(struct image *image, const struct image_record *record
 void *image_unpack(struct image *image, const ProtobufCMessageDescriptor *type,
                    const struct image_record *record)
 {
-    if (scalars_unpack(type, record->value, record->value_bytes, image->arena)) {
+    image->arena_used = type->sizeof_message;
+    if (unpack_numbers(type, &image->allocator, record->value, record->value_bytes, image->arena)) {
         return image->arena;
     }
     image->arena_used = 0;
