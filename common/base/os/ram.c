@@ -1,5 +1,7 @@
 #include "ram.h"
 
+#include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "cgroup.h"
@@ -30,4 +32,23 @@ uint64_t ram_usable_bytes(void)
     uint64_t machine_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     return cgroup_lower(machine_bytes,
                         ram_limit_bytes("/proc/self/cgroup", "/proc/self/mountinfo"));
+}
+
+static thread_local bool uses_huge_pages;
+
+void *ram_alloc_large(size_t bytes)
+{
+    void *memory = NULL;
+    if (posix_memalign(&memory, RAM_HUGE_PAGE_BYTES, bytes) != 0) {
+        return NULL;
+    }
+    if (uses_huge_pages) {
+        (void)madvise(memory, bytes, MADV_HUGEPAGE); /* only a hint */
+    }
+    return memory;
+}
+
+void ram_use_huge_pages(bool is_on)
+{
+    uses_huge_pages = is_on;
 }

@@ -27,15 +27,21 @@ void chunkmap_prefetch(const struct chunkmap *map, uint64_t handle)
     index_prefetch(&map->by_handle, chunkmap_hash(map, handle));
 }
 
+static uint64_t handle_of(const void *chunk)
+{
+    return ((const struct chunk *)chunk)->handle;
+}
+
 void chunkmap_prefetch_all(const struct chunkmap *map, const uint64_t *handles, size_t count)
 {
     uint64_t hashes[INDEX_PREFETCH_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
         hashes[i] = chunkmap_hash(map, handles[i]);
     }
-    index_prefetch_chains(&map->by_handle, hashes, count);
+    uint32_t refs[INDEX_PREFETCH_MAX];
+    index_find_all(&map->by_handle, handle_of, handles, hashes, count, refs);
     for (size_t i = 0; i < count && map->keepers.used_count > 0; i++) {
-        keepers_prefetch(&map->keepers, chunkmap_find_ref(map, handles[i]));
+        keepers_prefetch(&map->keepers, refs[i]);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "metadata.h"
 
+#include "common/base/base.h"
 #include "common/loop/loop.h"
 #include "common/process/process.h"
 #include "master/cluster/group/group.h"
@@ -25,7 +26,9 @@ enum gfs_err metadata_load(struct metadata *metadata, int64_t now_ms, char *ret_
         err = opwindow_new(metadata->options.seed, &metadata->window);
     }
     if (err == GFS_OK) {
+        ram_use_huge_pages(true);
         err = image_load(metadata->kv, metadata->ns, metadata->window, now_ms, ret_detail, &stat);
+        ram_use_huge_pages(false);
     }
     if (err == GFS_OK) {
         log_event(LOG_INFO, "loaded", "keys=%llu inodes=%llu chunks=%llu ms=%llu",

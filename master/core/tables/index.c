@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INDEX_PREFETCH_DEPTH 2u /* items of a chain: nine in ten are among them */
+#include "common/base/base.h"
+
+#define INDEX_SEGMENT_BYTES (INDEX_SEGMENT_BUCKETS * sizeof(uint32_t))
 
 void index_init(struct index *table, const struct slab *slab, uint32_t next_offset,
                 uint64_t (*hash)(const void *arg, const void *item), const void *arg)
@@ -15,24 +17,14 @@ void index_init(struct index *table, const struct slab *slab, uint32_t next_offs
 void index_release(struct index *table)
 {
     for (uint32_t i = 0; i < table->segment_count; i++) {
-        free(table->segments[i]);
+        if (i == 0 || i >= table->joined_count) {
+            free(table->segments[i]);
+        }
     }
     free(table->segments);
     table->segments = NULL;
+    table->joined_count = 0;
     table->segment_count = table->segment_cap = table->bucket_count = table->count = 0;
-}
-
-static uint32_t *index_bucket(const struct index *table, uint32_t bucket)
-{
-    return &table->segments[bucket >> INDEX_SEGMENT_SHIFT][bucket & (INDEX_SEGMENT_BUCKETS - 1)];
-}
-
-/* Buckets below the split point of this round have been split: they use one hash bit more. */
-static uint32_t index_bucket_of(const struct index *table, uint64_t hash)
-{
-    uint32_t round = 1u << (31 - __builtin_clz(table->bucket_count));
-    uint32_t bucket = (uint32_t)(hash & ((uint64_t)round * 2 - 1));
-    return bucket < table->bucket_count ? bucket : bucket - round;
 }
 
 enum gfs_err index_reserve(struct index *table, uint32_t count)
@@ -57,10 +49,33 @@ enum gfs_err index_reserve(struct index *table, uint32_t count)
     return GFS_OK;
 }
 
+/* Replaces the segments of an empty index with one allocation, which can have huge pages. */
+static enum gfs_err index_join(struct index *table, uint32_t segment_count)
+{
+    uint32_t **segments = (uint32_t **)malloc(segment_count * sizeof(*segments));
+    uint32_t *buckets = ram_alloc_large(segment_count * INDEX_SEGMENT_BYTES);
+    if (segments == NULL || buckets == NULL) {
+        free((void *)segments);
+        free(buckets);
+        return GFS_ERR_NO_MEMORY;
+    }
+    index_release(table);
+    memset(buckets, 0, segment_count * INDEX_SEGMENT_BYTES);
+    for (size_t i = 0; i < segment_count; i++) {
+        segments[i] = buckets + i * INDEX_SEGMENT_BUCKETS;
+    }
+    table->segments = segments;
+    table->segment_count = table->segment_cap = table->joined_count = segment_count;
+    return GFS_OK;
+}
+
 enum gfs_err index_presize(struct index *table, uint32_t count)
 {
     assert(table->count == 0);
-    enum gfs_err err = index_reserve(table, count);
+    uint32_t segment_count = count / INDEX_SEGMENT_BUCKETS + 1;
+    bool is_large = segment_count * INDEX_SEGMENT_BYTES >= RAM_HUGE_PAGE_BYTES &&
+                    segment_count > table->segment_count;
+    enum gfs_err err = is_large ? index_join(table, segment_count) : index_reserve(table, count);
     if (err == GFS_OK && table->bucket_count < count) {
         table->bucket_count = count; /* segments come zeroed: empty buckets */
     }
@@ -116,11 +131,6 @@ void index_remove(struct index *table, uint64_t hash, uint32_t ref)
     table->count--;
 }
 
-uint32_t index_first(const struct index *table, uint64_t hash)
-{
-    return table->bucket_count > 0 ? *index_bucket(table, index_bucket_of(table, hash)) : 0;
-}
-
 void index_prefetch(const struct index *table, uint64_t hash)
 {
     if (table->bucket_count > 0) {
@@ -128,48 +138,10 @@ void index_prefetch(const struct index *table, uint64_t hash)
     }
 }
 
-void index_prefetch_chains(const struct index *table, const uint64_t *hashes, size_t count)
-{
-    const uint32_t *links[INDEX_PREFETCH_MAX];
-    assert(count <= INDEX_PREFETCH_MAX);
-    if (table->bucket_count == 0) {
-        return;
-    }
-    for (size_t i = 0; i < count; i++) {
-        links[i] = index_bucket(table, index_bucket_of(table, hashes[i]));
-    }
-    for (unsigned depth = 0; depth <= INDEX_PREFETCH_DEPTH; depth++) {
-        size_t left = 0;
-        for (size_t i = 0; i < count; i++) {
-            __builtin_prefetch(links[i]);
-        }
-        for (size_t i = 0; i < count && depth < INDEX_PREFETCH_DEPTH; i++) {
-            if (*links[i] != 0) {
-                links[left++] = index_next_field(table, *links[i]);
-            }
-        }
-        count = left;
-    }
-}
-
 uint64_t index_memory_bytes(const struct index *table)
 {
     return (uint64_t)table->segment_count * INDEX_SEGMENT_BUCKETS * sizeof(uint32_t) +
            table->segment_cap * sizeof(void *);
-}
-
-uint64_t index_mix(uint64_t value)
-{
-    value ^= value >> 32;
-    value *= 0xd6e8feb86659fd93u;
-    value ^= value >> 32;
-    value *= 0xd6e8feb86659fd93u;
-    return value ^ (value >> 32);
-}
-
-uint64_t index_mix_number(uint64_t seed, uint64_t number)
-{
-    return index_mix(number / 16 ^ seed) ^ number % 16;
 }
 
 static uint64_t index_fold(uint64_t a, uint64_t b)

@@ -5,13 +5,26 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/base.h"
+
 /* An aligned allocation wastes a page or two. So a slab that has a run's worth of blocks gets the
  * next ones in runs; what is not used of them is not touched. */
 #define SLAB_RUN_BLOCKS 32u
+/* From a million items on, a run is a whole number of huge pages. */
+#define SLAB_LARGE_BLOCKS     1024U
+#define SLAB_LARGE_RUN_BLOCKS (RAM_HUGE_PAGE_BYTES / SLAB_BLOCK_ITEMS / 8)
+
+static uint32_t slab_run_blocks(uint32_t block)
+{
+    if (block >= SLAB_LARGE_BLOCKS) {
+        return SLAB_LARGE_RUN_BLOCKS;
+    }
+    return block >= SLAB_RUN_BLOCKS ? SLAB_RUN_BLOCKS : 1;
+}
 
 static bool slab_begins_run(uint32_t block)
 {
-    return block < SLAB_RUN_BLOCKS || block % SLAB_RUN_BLOCKS == 0;
+    return block % slab_run_blocks(block) == 0;
 }
 
 void slab_init(struct slab *slab, uint32_t item_bytes)
@@ -58,7 +71,11 @@ static uint8_t *slab_next_block(const struct slab *slab)
         return slab->blocks[slab->block_count - 1] + bytes;
     }
     bool power_of_two = (bytes & (bytes - 1)) == 0;
-    size_t blocks = slab->block_count < SLAB_RUN_BLOCKS ? 1 : SLAB_RUN_BLOCKS;
+    size_t blocks = slab_run_blocks(slab->block_count);
+    if (slab->block_count >= SLAB_LARGE_BLOCKS) {
+        assert(bytes <= RAM_HUGE_PAGE_BYTES);
+        return ram_alloc_large(blocks * bytes);
+    }
     return aligned_alloc(power_of_two ? bytes : 64, blocks * bytes);
 }
 

@@ -7,7 +7,7 @@
 #include "master/fs/inodes/internal.h"
 
 #define IMAGE_KEY_BYTES   48u /* about what a key takes in a table */
-#define IMAGE_PRESIZE_MAX (64u << 20)
+#define IMAGE_PRESIZE_MAX (1U << 30U)
 
 /* ---- one function a kind of key ------------------------------------------------------------ */
 static enum gfs_err image_chunk(struct image *image, const struct image_record *record)
@@ -34,7 +34,13 @@ static enum gfs_err image_hold(struct image *image, const struct image_record *r
                                struct inode *file, uint32_t chunk_index, uint64_t handle)
 {
     struct chunkmap *map = ns_chunkmap(image->ns);
-    struct chunk *chunk = chunkmap_find(map, handle);
+    /* Inode numbers and handles both rise with time, so it is often the next one in memory. */
+    struct chunk *chunk = chunkmap_walk(map, &image->held_ref);
+    image->is_in_order = chunk != NULL && chunk->handle == handle;
+    if (!image->is_in_order) {
+        chunk = chunkmap_find(map, handle);
+        image->held_ref = chunk != NULL ? chunkmap_ref(map, chunk) : 0;
+    }
     if (chunk == NULL || chunk_is_part(chunk)) {
         return image_damage(image, record, "chunk %016llx has no record",
                             (unsigned long long)handle);
@@ -51,7 +57,7 @@ static enum gfs_err image_hold(struct image *image, const struct image_record *r
     }
     chunk->size_shift = size_shift;
     chunkmap_hold(map, chunk, inode_ref(image->ns, file));
-    inode_chunk_set(image->ns, file, chunk_index, chunkmap_ref(map, chunk));
+    inode_chunk_set(image->ns, file, chunk_index, image->held_ref);
     return GFS_OK;
 }
 
@@ -64,7 +70,9 @@ static enum gfs_err image_inode(struct image *image, const struct image_record *
     }
     uint64_t id = be64_get(record->key + 1);
     inode_prefetch(ns, id + IMAGE_AHEAD);
-    chunkmap_prefetch(ns_chunkmap(ns), stored->first_handle + IMAGE_AHEAD);
+    if (!image->is_in_order) {
+        chunkmap_prefetch(ns_chunkmap(ns), stored->first_handle + IMAGE_AHEAD);
+    }
     enum gfs_err err = ns_reserve_slots(ns, 1);
     if (err != GFS_OK) {
         return err;
@@ -171,10 +179,6 @@ static enum gfs_err image_some_load(struct image *image, const struct kv_scan_re
         }
     }
     inode_prefetch_all(image->ns, ids, id_count);
-    for (size_t i = 0; i < id_count; i++) {
-        const struct inode *inode = inode_find(image->ns, ids[i]);
-        __builtin_prefetch(inode != NULL ? inode_dentry(image->ns, inode) : NULL);
-    }
     enum gfs_err err = GFS_OK;
     for (size_t i = 0; err == GFS_OK && i < count; i++) {
         err = image_record_load(image, &records[i]);

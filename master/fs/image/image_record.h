@@ -26,6 +26,8 @@ struct image {
     struct rare_join rare;
     struct inode *dir;   /* of the last entry: entries of a directory come together */
     struct dentry *last; /* in a load: the one with the highest name in it; NULL: not known */
+    uint32_t held_ref;   /* in a load: the chunk that a file got last */
+    bool is_in_order;    /* ... and it followed the one before */
     /* Where protobuf-c puts the record being read: no allocation per record, and a bound. */
     ProtobufCAllocator allocator;
     size_t arena_used;

@@ -24,13 +24,24 @@ void inode_prefetch(const struct namespace *ns, uint64_t id)
     index_prefetch(&ns->by_id, hash_id(ns, id));
 }
 
+static uint64_t id_of(const void *inode)
+{
+    return ((const struct inode *)inode)->id;
+}
+
 void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count)
 {
     uint64_t hashes[INDEX_PREFETCH_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
         hashes[i] = hash_id(ns, ids[i]);
     }
-    index_prefetch_chains(&ns->by_id, hashes, count);
+    uint32_t refs[INDEX_PREFETCH_MAX];
+    index_find_all(&ns->by_id, id_of, ids, hashes, count, refs);
+    for (size_t i = 0; i < count; i++) {
+        if (refs[i] != 0) {
+            __builtin_prefetch(inode_dentry(ns, inode_at(ns, refs[i])));
+        }
+    }
 }
 
 static struct inode *find_view(const struct namespace *ns, uint64_t id)

@@ -436,7 +436,7 @@ void inode_set_saved(struct namespace *ns, struct inode *inode, uint64_t ref);
 struct inode *inode_find(const struct namespace *ns, uint64_t id);
 /* A hint that the id, known or not, is soon to be found or added. */
 void inode_prefetch(const struct namespace *ns, uint64_t id);
-/* The same for up to INDEX_PREFETCH_MAX existing inodes. */
+/* The same for up to INDEX_PREFETCH_MAX existing inodes, and their entries. */
 void inode_prefetch_all(const struct namespace *ns, const uint64_t *ids, size_t count);
 static inline struct dir_more *dir_more_at(const struct namespace *ns, const struct inode *dir)
 {
