@@ -35,7 +35,7 @@ static void the_share_depends_on_the_class_alone(void **state)
 {
     for (uint32_t servers = 100; servers <= SERVERS_MAX; servers *= 10) {
         for (uint64_t part_us = 500; part_us <= 4000; part_us *= 2) {
-            assert_in_range(share_per_mille(REPORT_CLASS_FIRST, servers, part_us), 400, 470);
+            assert_in_range(share_per_mille(REPORT_CLASS_FIRST, servers, part_us), 580, 680);
             assert_in_range(share_per_mille(REPORT_CLASS_REPEATED, servers, part_us), 220, 260);
             assert_in_range(share_per_mille(REPORT_CLASS_ROLLING, servers, part_us), 9, 10);
         }

@@ -140,9 +140,15 @@ static bool reserve(struct tally *tally, uint16_t server)
 void tally_change(struct tally *tally, uint16_t server, uint64_t handle, int by)
 {
     tally->blind = tally->blind || !reserve(tally, server);
-    if (!tally->blind) {
-        tally->counts[server][tally_stripe_of(tally, handle)] += (uint32_t)by;
+    if (tally->blind) {
+        return;
     }
+    uint32_t stripe = tally->last_changed;
+    if (stripe + 1 >= tally->stripe_count || handle < tally->stripes[stripe].first ||
+        handle >= tally->stripes[stripe + 1].first) {
+        stripe = tally->last_changed = tally_stripe_of(tally, handle);
+    }
+    tally->counts[server][stripe] += (uint32_t)by;
 }
 
 bool tally_is(const struct tally *tally, uint16_t server, uint32_t stripe, uint32_t count)

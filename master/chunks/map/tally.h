@@ -23,6 +23,7 @@ struct tally_span {
 struct tally {
     struct tally_span stripes[TALLY_STRIPES_MAX];
     uint32_t stripe_count;
+    uint32_t last_changed;  /* a hint, since reports come in the order of handles */
     uint64_t stripe_chunks; /* target number of chunks per stripe */
     uint64_t newest_chunks; /* chunks in the last stripe */
     uint32_t **counts;      /* by server and stripe; NULL: the server never had any */

@@ -44,7 +44,8 @@ void service_keepers_adopt(struct service *service, struct chunk *chunk)
 {
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     uint32_t hosts[LAYOUT_SERVERS_MAX];
-    if (service_parts(service)->mint == NULL || chunk_keepers(map, chunk, hosts) > 0 ||
+    if (service_parts(service)->mint == NULL || chunk->location_count < chunk_copies(chunk) ||
+        chunk_keepers(map, chunk, hosts) > 0 ||
         chunk_count_locations(map, chunk, CHUNK_LOCATION_OK) < chunk_copies(chunk) ||
         ns_origin(service_ns(service))->keeps_unknown || journal_full(service_journal(service))) {
         return;

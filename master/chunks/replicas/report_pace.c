@@ -8,11 +8,12 @@
 #define REPLICA_GUESS_NS 1000U
 #define REPLICA_MAX_NS   5000U /* beyond this, the process was stalled */
 #define BURST_US         6000U /* of parts in a row */
+#define REST_PART        3U    /* of a part's time, which other work gets after it */
 #define SMOOTHING        32U
 
-/* Of the loop's time, for applying the parts. Receiving them adds up to half as much. */
+/* Of the loop's time, for applying the parts. Receiving them adds up to a third as much. */
 static const uint32_t SHARE_PERCENT[REPORT_CLASSES] = {
-    [REPORT_CLASS_FIRST] = 45,
+    [REPORT_CLASS_FIRST] = 65,
     [REPORT_CLASS_REPEATED] = 25,
     [REPORT_CLASS_ROLLING] = 1,
 };
@@ -34,12 +35,12 @@ void report_pace_measure(struct report_pace *pace, size_t replicas, uint64_t too
     uint64_t sample_ns = min_u64(took_us * 1000 / (replicas + MESSAGE_REPLICAS), REPLICA_MAX_NS);
     pace->replica_ns = (replica_ns(pace) * (SMOOTHING - 1) + sample_ns) / SMOOTHING + 1;
     uint64_t cost_us = sample_ns * (replicas + MESSAGE_REPLICAS) / 1000;
-    pace->rested_us = max_u64(pace->rested_us + cost_us, now_us) + cost_us;
+    pace->rested_us = max_u64(pace->rested_us + cost_us, now_us) + cost_us / REST_PART;
 }
 
 bool report_pace_is_behind(const struct report_pace *pace, size_t replicas, uint64_t now_us)
 {
-    return replicas > MESSAGE_REPLICAS && pace->rested_us > now_us + BURST_US;
+    return replicas > MESSAGE_REPLICAS && pace->rested_us > now_us + BURST_US / REST_PART;
 }
 
 uint32_t report_pace_book(struct report_pace *pace, enum report_class cls, uint64_t chunks,

@@ -250,10 +250,9 @@ static enum report_verdict judge(struct service *service, uint16_t slot, const s
     return verdict;
 }
 
-static enum report_verdict apply(struct service *service, uint16_t slot,
+static enum report_verdict apply(struct service *service, uint16_t slot, struct chunk *chunk,
                                  const Gfs__ChunkState *state)
 {
-    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), state->handle);
     enum report_verdict verdict = judge(service, slot, chunk, state);
     switch (verdict) {
     case REPORT_OK:
@@ -299,23 +298,29 @@ static enum report_verdict apply(struct service *service, uint16_t slot,
 
 /* True if an unfinished round (say, the master died) left the replica with a later version than the
  * chunk's. A shadow knows no rounds, so its tokens do not cover that version. */
-static bool is_out_of_reach(const struct service *service, const Gfs__ChunkState *state)
+static bool is_out_of_reach(const struct service *service, const struct chunk *chunk,
+                            const Gfs__ChunkState *state)
 {
-    const struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), state->handle);
-    return service_parts(service)->mint != NULL && chunk != NULL &&
-           state->version > chunk->version &&
+    return state->version > chunk->version && service_parts(service)->mint != NULL &&
            !lease_is_live(service_leases(service), state->handle) &&
            !lease_is_moving(service_leases(service), state->handle);
 }
 
 /* An unsettled or corrupt replica needs a settle round. */
-void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
+static void apply_and_settle(struct service *service, uint16_t slot, struct chunk *chunk,
+                             const Gfs__ChunkState *state)
 {
-    enum report_verdict verdict = apply(service, slot, state);
+    enum report_verdict verdict = apply(service, slot, chunk, state);
     if (verdict == REPORT_CORRUPT ||
-        (verdict == REPORT_OK && (state->unsettled || is_out_of_reach(service, state)))) {
+        (verdict == REPORT_OK && (state->unsettled || is_out_of_reach(service, chunk, state)))) {
         service_settle_want(service, state->handle);
     }
+}
+
+void service_apply_report(struct service *service, uint16_t slot, const Gfs__ChunkState *state)
+{
+    struct chunk *chunk = chunkmap_find(ns_chunkmap(service_ns(service)), state->handle);
+    apply_and_settle(service, slot, chunk, state);
 }
 
 /* ---- a range of replicas --------------------------------------------------------------------- */
@@ -470,9 +475,8 @@ static const char *report_fault(const Gfs__ChunkReportRequest *msg)
     return NULL;
 }
 
-static bool is_located(const struct chunkmap *map, uint64_t handle, uint16_t slot)
+static bool is_located(const struct chunkmap *map, const struct chunk *chunk, uint16_t slot)
 {
-    const struct chunk *chunk = chunkmap_find(map, handle);
     enum chunk_location_state state;
     return chunk != NULL && chunk_find_location(map, chunk, slot, &state);
 }
@@ -497,8 +501,10 @@ static bool apply_all(struct service *service, uint16_t slot, const Gfs__ChunkRe
     bool all_located = true;
     for (size_t i = 0; i < msg->n_chunks; i++) {
         service_prefetch_reported(map, msg->chunks, msg->n_chunks, i);
-        service_apply_report(service, slot, msg->chunks[i]);
-        all_located = all_located && is_located(map, msg->chunks[i]->handle, slot);
+        struct chunk *chunk = chunkmap_find(map, msg->chunks[i]->handle);
+        apply_and_settle(service, slot, chunk, msg->chunks[i]);
+        assert_slow(chunk == chunkmap_find(map, msg->chunks[i]->handle));
+        all_located = all_located && is_located(map, chunk, slot);
     }
     return all_located;
 }
@@ -520,7 +526,8 @@ static void plan_sweep(const struct chunkmap *map, struct service_sweep *sweep)
         struct tally_span span = map->tally.stripes[stripe];
         uint32_t listed = 0;
         for (; at < msg->n_chunks && msg->chunks[at]->handle <= span.last; at++) {
-            listed += sweep->all_located || is_located(map, msg->chunks[at]->handle, sweep->slot);
+            listed += sweep->all_located ||
+                      is_located(map, chunkmap_find(map, msg->chunks[at]->handle), sweep->slot);
         }
         span.first = span.first > msg->first ? span.first : msg->first;
         span.last = span.last < msg->last ? span.last : msg->last;
