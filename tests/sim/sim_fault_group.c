@@ -4,6 +4,7 @@
  */
 #include "master/cluster/group/group_int.h"
 #include "sim_fault.h"
+#include "work.h"
 
 #define GROUP_FAULTS_1000     850u /* groups that have them */
 #define GROUP_HAND_OVERS_1000 400u
@@ -189,8 +190,7 @@ static void hand_over_task(struct loop_task *task)
     }
 }
 
-/* As gfsctl masters transfer, but in a run with any kind of work. */
-static void hand_over(const struct sim_node *node)
+void sim_hand_over(const struct sim_node *node)
 {
     struct hand_over *self = &hand_overs[node->number];
     struct group *group = sim_group_of(node);
@@ -204,7 +204,7 @@ static void hand_over(const struct sim_node *node)
 static void on_hand_over(void *arg)
 {
     if (sim->now_us < sim_fault_end_us()) {
-        hand_over(sim_master());
+        sim_hand_over(sim_master());
         sim_after(NULL, draw(10 * SIM_MS, 2 * SIM_S), "hand-over", on_hand_over, NULL);
     }
 }

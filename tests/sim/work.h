@@ -218,4 +218,7 @@ enum gfs_err work_log_read(struct worker *worker, struct gfs_file *file, uint64_
 /* work_final.c: a coroutine that reads and checks everything. */
 void work_final_run(void *arg);
 
+/* As gfsctl masters transfer, but without a client. In sim_fault_group.c. */
+void sim_hand_over(const struct sim_node *node);
+
 #endif

@@ -132,7 +132,7 @@ static void pause_node(struct sim_node *node, uint64_t for_us)
 void work_sessions_fault_master(uint64_t for_us)
 {
     struct sim_node *master = sim_master();
-    uint64_t kind = work_draw(sim->master_count > 1 ? 5 : 4);
+    uint64_t kind = work_draw(sim->master_count > 1 ? 7 : 4);
     if (!master->up) {
         return;
     }
@@ -143,8 +143,10 @@ void work_sessions_fault_master(uint64_t for_us)
         sim_leave(master);
     } else if (kind == 3) {
         pause_node(master, for_us / 2);
-    } else {
+    } else if (kind == 4) {
         work_sessions_cut_off(master, false, for_us);
+    } else {
+        sim_hand_over(master);
     }
 }
 
