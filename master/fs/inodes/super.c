@@ -23,7 +23,7 @@ void ns_stop(struct namespace *ns)
 {
     assert(ns->inode_ids.limit != 0 && ns->handle_ids.limit != 0);
     assert(ns->pending == NULL && ns->recounted == NULL && ns->observer == NULL);
-    assert(ns->exemptions == 0 && ns->saved.views == 0);
+    assert(ns->exemptions == 0 && ns->saved.views == 0 && ns->chunkmap.worklists == NULL);
     ns->inode_ids = (struct ns_ids){.next = ns->inode_ids.limit};
     ns->handle_ids = (struct ns_ids){.next = ns->handle_ids.limit};
     ns->open_files.holds_all = false;
