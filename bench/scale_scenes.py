@@ -67,6 +67,11 @@ class Scenes:
         return self.cluster.wait(lambda: self.cluster.servers["reported"] == wanted,
                                  "all chunkservers have reported to all masters")
 
+    def counted_leader(self) -> Master:
+        leader = self.cluster.leader()
+        self.cluster.wait(lambda: '"starting"' not in leader.get("/api/status"), "the first count")
+        return leader
+
     def all_mounted(self) -> float:
         return self.cluster.wait(lambda: self.cluster.mounts["sessions"] >= self.args.mounts,
                                  "all mounts have sessions")
@@ -116,7 +121,7 @@ class Scenes:
         row["memory_mib"] = anonymous_bytes(leader.pid) / 2**20
 
     def idle(self, row: Figures) -> None:
-        leader, servers = self.cluster.leader(), self.cluster.servers
+        leader, servers = self.counted_leader(), self.cluster.servers
         time.sleep(self.args.seconds / 3)
         before = servers.totals
         with self.watching(leader, row):
@@ -137,8 +142,7 @@ class Scenes:
         busy.process.terminate()
 
     def status(self, row: Figures) -> None:
-        leader = self.cluster.leader()
-        self.cluster.wait(lambda: '"starting"' not in leader.get("/api/status"), "the first count")
+        leader = self.counted_leader()
         pages = {"page_s": ["/api/status", "/api/servers?limit=200", "/api/repair", "/api/top"],
                  "metrics_s": ["/metrics"]}
         with self.watching(leader, row):
