@@ -9,10 +9,13 @@
 #include "repair.h"
 #include "repair_module.h"
 
-#define SLICE_CHUNKS      2000U
+/* Slices are measured in healthy, replicated chunks. */
+#define SLICE_COST        5000U
+#define HURRIED_COST      15000U
+#define AUDIT_COST        500U
+#define QUEUE_COST        4U     /* more for a chunk with work */
 #define SLICE_VISITS      20000U /* servers that a slice tries for missing parts */
-#define AUDIT_CHUNKS      500U
-#define HURRIED_MS        1U /* between slices, while the counts are out of date */
+#define HURRIED_MS        1U     /* between slices, while the counts are out of date */
 #define BUSY_MS           20U
 #define IDLE_MS           100U
 #define COUNT_AT_ONCE_MAX 100000U /* most chunks to count while STATFS waits */
@@ -153,8 +156,15 @@ static bool is_moving(const struct service *service, const struct chunk *chunk)
            service_settle_is_likely(service, chunk->handle);
 }
 
-static void examine(struct monitor *self, const struct repair_view *view, enum worklist_pass pass,
-                    uint32_t ref)
+static uint32_t cost_of(const struct repair_verdict *verdict)
+{
+    return 1 + code_parts(verdict->health.parts.code) +
+           (verdict->cls != REPAIR_WHOLE ? QUEUE_COST : 0);
+}
+
+/* Returns its cost, as does the next. */
+static uint32_t examine(struct monitor *self, const struct repair_view *view,
+                        enum worklist_pass pass, uint32_t ref)
 {
     struct service *service = self->service;
     struct worklist *list = &self->worklists.chunks;
@@ -182,9 +192,10 @@ static void examine(struct monitor *self, const struct repair_view *view, enum w
     if (has_work || repair_may_get_work(view, chunk, &verdict)) {
         worklist_keep(list, ref);
     }
+    return cost_of(&verdict);
 }
 
-static void audit(struct monitor *self, const struct repair_view *view, uint32_t ref)
+static uint32_t audit(struct monitor *self, const struct repair_view *view, uint32_t ref)
 {
     struct worklist *list = &self->worklists.chunks;
     const struct chunk *chunk = chunkmap_at(view->map, ref);
@@ -199,25 +210,22 @@ static void audit(struct monitor *self, const struct repair_view *view, uint32_t
                repair_offer_move(service_repair_core(self->service), view, chunk, &verdict)) {
         worklist_keep(list, ref);
     }
+    return cost_of(&verdict);
 }
 
 /* ---- slices ---------------------------------------------------------------------------------- */
 
 /* True: the pass has ended. */
 static bool run_pass(struct monitor *self, const struct repair_view *view, enum worklist_pass pass,
-                     uint32_t chunks_max)
+                     uint32_t cost_max)
 {
     uint64_t visits_max = topology_visits(view->topology) + SLICE_VISITS;
-    for (uint32_t i = 0; i < chunks_max && topology_visits(view->topology) < visits_max; i++) {
+    for (uint32_t cost = 0; cost < cost_max && topology_visits(view->topology) < visits_max;) {
         uint32_t ref = worklist_next(&self->worklists.chunks, pass);
         if (ref == 0) {
             return true;
         }
-        if (pass == WORKLIST_AUDIT) {
-            audit(self, view, ref);
-        } else {
-            examine(self, view, pass, ref);
-        }
+        cost += pass == WORKLIST_AUDIT ? audit(self, view, ref) : examine(self, view, pass, ref);
     }
     return false;
 }
@@ -285,19 +293,20 @@ static void on_timer(struct loop_timer *timer)
         return;
     }
     service_repair_view(self->service, &view);
-    if (!run_pass(self, &view, WORKLIST_CHANGED, SLICE_CHUNKS)) {
+    if (!run_pass(self, &view, WORKLIST_CHANGED, SLICE_COST)) {
         gap_ms = BUSY_MS;
     }
     if (view.now_ms >= self->round_due_ms) {
-        if (run_pass(self, &view, WORKLIST_ROUND, SLICE_CHUNKS)) {
+        bool hurries = self->outdated_rounds > 0;
+        if (run_pass(self, &view, WORKLIST_ROUND, hurries ? HURRIED_COST : SLICE_COST)) {
             end_round(self, &view);
         } else {
-            gap_ms = self->outdated_rounds > 0 ? HURRIED_MS : BUSY_MS;
+            gap_ms = hurries ? HURRIED_MS : BUSY_MS;
         }
     }
     if (view.now_ms >= self->audit_due_ms) {
         bool hurries = repair_wants_offers(core);
-        if (run_pass(self, &view, WORKLIST_AUDIT, hurries ? SLICE_CHUNKS : AUDIT_CHUNKS)) {
+        if (run_pass(self, &view, WORKLIST_AUDIT, hurries ? SLICE_COST : AUDIT_COST)) {
             repair_offers_over(core, &view);
             hurries = false;
         }
