@@ -209,6 +209,15 @@ static void one_huge_disk_among_many_holds_one_replica_of_everything(void **stat
     assert_int_equal(forecast_make(&registry, 3, 2).usable_bytes / MIB, 3 * 5000);
 }
 
+static void all_space_of_many_petabytes_is_usable(void **state)
+{
+    const uint64_t disk_mib = 300ULL << 20;
+    for (unsigned machine = 1; machine <= 120; machine++) {
+        add_disk(machine % 10, machine, disk_mib);
+    }
+    assert_int_equal(forecast_make(&registry, 3, 2).usable_bytes / MIB, 120 * disk_mib);
+}
+
 static void most_machines_outvote_a_clock_that_is_ahead(void **state)
 {
     const int64_t right_ms = 1000000000, lead_ms = 3600000, wrong_ms = right_ms + lead_ms;
@@ -269,6 +278,7 @@ int main(void)
         SPACE_TEST(the_forecast_names_the_machine_that_ends_the_writing),
         SPACE_TEST(a_small_machine_or_rack_limits_a_cluster_of_any_size),
         SPACE_TEST(one_huge_disk_among_many_holds_one_replica_of_everything),
+        SPACE_TEST(all_space_of_many_petabytes_is_usable),
         SPACE_TEST(most_machines_outvote_a_clock_that_is_ahead),
         SPACE_TEST(a_master_looks_empty_without_chunks_and_outnumbered),
         SPACE_TEST(foreign_servers_expire_once_the_cluster_has_its_own),

@@ -186,14 +186,20 @@ static size_t list_domains(const struct job *job, enum level level, struct domai
     return count;
 }
 
+/* What the domain can hold of files with that many bytes. */
+static uint64_t held_bytes(const struct domain *domain, uint64_t file_bytes)
+{
+    return file_bytes > domain->bytes / domain->most ? domain->bytes : file_bytes * domain->most;
+}
+
 /* What ideal placement fits, if no domain gets more than its most replicas of everything. */
 static uint64_t ideal_file_bytes(const struct domain *domains, size_t count, uint32_t replicas)
 {
-    uint64_t file_bytes = UINT64_MAX / REGISTRY_SERVERS_MAX;
+    uint64_t file_bytes = UINT64_MAX;
     for (uint64_t round = 0, before = 0; round < BOUND_ROUNDS && file_bytes != before; round++) {
         uint64_t sum_bytes = 0;
         for (size_t i = 0; i < count; i++) {
-            sum_bytes += min_u64(domains[i].bytes, file_bytes * domains[i].most);
+            sum_bytes += held_bytes(&domains[i], file_bytes);
         }
         before = file_bytes;
         file_bytes = min_u64(before, (sum_bytes + replicas - 1) / replicas);
@@ -250,7 +256,7 @@ static struct end bound_level(const struct job *job, enum level level, struct do
     uint64_t file_bytes = ideal_file_bytes(domains, count, job->replicas), largest_bytes = 0;
     struct end end = {.usable_bytes = file_bytes * job->replicas, .level = level};
     for (const struct domain *one = domains; one < domains + count; one++) {
-        if (one->bytes <= file_bytes * one->most && one->bytes > largest_bytes) {
+        if (held_bytes(one, file_bytes) == one->bytes && one->bytes > largest_bytes) {
             largest_bytes = one->bytes;
             end.server = one->server;
         }
