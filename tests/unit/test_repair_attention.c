@@ -34,6 +34,7 @@ static int teardown(void **state)
 {
     rig.map.worklists = NULL;
     worklist_release(&lists.chunks);
+    worklist_release(&lists.degraded);
     worklist_release(&lists.inodes);
     rig_end(&rig);
     return 0;
@@ -50,6 +51,7 @@ static void only_a_real_change_marks_a_chunk(void **state)
     has(&rig, chunk, 1, CHUNK_LOCATION_CORRUPT);
     assert_true(waits(chunk));
     assert_int_equal(lists.inodes.changed.count, 1);
+    assert_int_equal(lists.degraded.changed.count, 1);
     assert_ptr_equal(chunkmap_at(&rig.map, worklist_next(&lists.chunks, WORKLIST_CHANGED)), chunk);
     assert_int_equal(worklist_next(&lists.chunks, WORKLIST_CHANGED), 0);
     assert_int_equal(chunkmap_usage(&rig.map, 0).bytes, 100 * MIB);

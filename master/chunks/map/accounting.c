@@ -105,6 +105,10 @@ static void add_replica(struct chunkmap *map, const struct chunk *chunk,
 void account_location(struct chunkmap *map, const struct chunk *chunk,
                       struct chunk_location location, int by)
 {
+    if (by < 0 && location.state == CHUNK_LOCATION_OK && map->worklists != NULL &&
+        has_data(chunk)) {
+        worklist_mark(&map->worklists->degraded, chunkmap_ref(map, chunk));
+    }
     add_replica(map, chunk, location, by);
     chunkmap_mark(map, chunk);
 }

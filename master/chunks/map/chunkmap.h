@@ -118,6 +118,7 @@ static inline int64_t coded_saved_bytes(struct coded_totals totals)
 /* Repair examines the chunks, and conversion the inodes. */
 struct chunk_worklists {
     struct worklist chunks, inodes;
+    struct worklist degraded; /* chunks that have lost a good replica are examined first */
 };
 
 struct chunkmap {

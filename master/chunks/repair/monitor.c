@@ -216,12 +216,12 @@ static uint32_t audit(struct monitor *self, const struct repair_view *view, uint
 /* ---- slices ---------------------------------------------------------------------------------- */
 
 /* True: the pass has ended. */
-static bool run_pass(struct monitor *self, const struct repair_view *view, enum worklist_pass pass,
-                     uint32_t cost_max)
+static bool run_pass(struct monitor *self, const struct repair_view *view, struct worklist *list,
+                     enum worklist_pass pass, uint32_t cost_max)
 {
     uint64_t visits_max = topology_visits(view->topology) + SLICE_VISITS;
     for (uint32_t cost = 0; cost < cost_max && topology_visits(view->topology) < visits_max;) {
-        uint32_t ref = worklist_next(&self->worklists.chunks, pass);
+        uint32_t ref = worklist_next(list, pass);
         if (ref == 0) {
             return true;
         }
@@ -286,6 +286,7 @@ static void on_timer(struct loop_timer *timer)
 {
     struct monitor *self = container_of(timer, struct monitor, timer);
     struct repair *core = service_repair_core(self->service);
+    struct worklist *chunks = &self->worklists.chunks;
     struct repair_view view;
     uint64_t gap_ms = IDLE_MS;
     if (!service_follow_servers(self->service)) {
@@ -293,12 +294,13 @@ static void on_timer(struct loop_timer *timer)
         return;
     }
     service_repair_view(self->service, &view);
-    if (!run_pass(self, &view, WORKLIST_CHANGED, SLICE_COST)) {
+    (void)run_pass(self, &view, &self->worklists.degraded, WORKLIST_CHANGED, SLICE_COST);
+    if (!run_pass(self, &view, chunks, WORKLIST_CHANGED, SLICE_COST)) {
         gap_ms = BUSY_MS;
     }
     if (view.now_ms >= self->round_due_ms) {
         bool hurries = self->outdated_rounds > 0;
-        if (run_pass(self, &view, WORKLIST_ROUND, hurries ? HURRIED_COST : SLICE_COST)) {
+        if (run_pass(self, &view, chunks, WORKLIST_ROUND, hurries ? HURRIED_COST : SLICE_COST)) {
             end_round(self, &view);
         } else {
             gap_ms = hurries ? HURRIED_MS : BUSY_MS;
@@ -306,7 +308,7 @@ static void on_timer(struct loop_timer *timer)
     }
     if (view.now_ms >= self->audit_due_ms) {
         bool hurries = repair_wants_offers(core);
-        if (run_pass(self, &view, WORKLIST_AUDIT, hurries ? SLICE_COST : AUDIT_COST)) {
+        if (run_pass(self, &view, chunks, WORKLIST_AUDIT, hurries ? SLICE_COST : AUDIT_COST)) {
             repair_offers_over(core, &view);
             hurries = false;
         }
@@ -338,6 +340,7 @@ static void stop(struct service *service)
 static void release(struct service *service)
 {
     worklist_release(&module_monitor(service)->worklists.chunks);
+    worklist_release(&module_monitor(service)->worklists.degraded);
     worklist_release(&module_monitor(service)->worklists.inodes);
 }
 

@@ -148,6 +148,7 @@ void ns_pending_stop(struct namespace *ns)
 void ns_worklists_init(const struct namespace *ns, struct chunk_worklists *ret_lists)
 {
     worklist_init(&ret_lists->chunks, &ns->chunkmap.chunks);
+    worklist_init(&ret_lists->degraded, &ns->chunkmap.chunks);
     worklist_init(&ret_lists->inodes, &ns->inodes);
 }
 
