@@ -12,5 +12,6 @@ void sim_fault_cut(uint32_t from, uint32_t to, uint64_t for_us);
 void sim_fault_slow(uint32_t from, uint32_t to);
 void sim_fault_group_begin(void);
 void sim_fault_clock_begin(void);
+bool sim_fault_clock_has_jumped(void);
 
 #endif

@@ -11,6 +11,13 @@
 #define CLOCK_SEEDS_1000 400u /* seeds that have each of the two faults */
 #define CLOCK_DAY_MS     (86400 * 1000LL)
 
+static bool has_jumped; /* the clock of a master */
+
+bool sim_fault_clock_has_jumped(void)
+{
+    return has_jumped;
+}
+
 static uint64_t draw(uint64_t from, uint64_t to)
 {
     return sim_between(SIM_STREAM_CLOCK, from, to);
@@ -39,6 +46,7 @@ static void on_step(void *arg)
     }
     struct sim_node *node = draw_node();
     node->wall_offset_ms = offsets_ms[draw(0, sizeof(offsets_ms) / sizeof(offsets_ms[0]) - 1)];
+    has_jumped |= node->role == SIM_MASTER && node->wall_offset_ms != 0;
     sim_trace("fault: the wall clock of %s is off by %lld s", node->name,
               (long long)(node->wall_offset_ms / 1000));
     sim_after(NULL, draw(100 * SIM_MS, 3 * SIM_S), "clock step", on_step, NULL);
@@ -74,6 +82,7 @@ static bool is_enabled(const char *name)
 
 void sim_fault_clock_begin(void)
 {
+    has_jumped = false;
     if (is_enabled("step")) {
         sim_after(NULL, draw(0, SIM_S), "clock step", on_step, NULL);
     }

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -179,6 +180,14 @@ static void check_sent(uint32_t mount, const char *after)
     }
 }
 
+/* The master replaces the time of a delegated change that is a minute off its own clock. */
+static bool has_its_mtime(const struct gfs_inode_attr *real, const struct gfs_inode_attr *wanted)
+{
+    return (real->mtime_s == wanted->mtime_s && real->mtime_ns == wanted->mtime_ns) ||
+           (sim_fault_clock_has_jumped() &&
+            llabs(real->mtime_s - wanted->mtime_s) * 1000 >= NS_CLOCK_SKEW_MS);
+}
+
 static void check_slot(uint32_t mount, uint32_t index)
 {
     const struct full_path path = path_of("slot", mount, index);
@@ -187,8 +196,7 @@ static void check_slot(uint32_t mount, uint32_t index)
     bool is_same = real.inode == wanted->inode;
     if (is_same && real.inode != 0) {
         is_same = real.mode == wanted->mode && real.size_bytes == wanted->size_bytes &&
-                  (real.size_bytes == FILE_BYTES ||
-                   (real.mtime_s == wanted->mtime_s && real.mtime_ns == wanted->mtime_ns));
+                  (real.size_bytes == FILE_BYTES || has_its_mtime(&real, wanted));
     }
     if (!is_same) {
         sim_fail("%s is inode %" PRIu64 ", mode %o, %" PRIu64 " bytes; its mount made %" PRIu64
