@@ -47,14 +47,7 @@ static bool is_large(const struct service *service)
 
 struct replica_counts service_replica_counts(const struct service *service)
 {
-    struct replica_counts counts = module_monitor(service)->counted;
-    const struct registry *registry = service_registry(service);
-    for (size_t i = 0; i < registry->count; i++) {
-        if (registry->servers[i]->up) {
-            counts.replicas[CHUNK_LOCATION_OK] += chunkmap_usage(map_of(service), i).replicas;
-        }
-    }
-    return counts;
+    return module_monitor(service)->counted;
 }
 
 bool service_is_fragile(const struct service *service)

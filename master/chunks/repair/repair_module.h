@@ -27,7 +27,7 @@ const struct repair_copy *service_repair_copy(const struct service *service, uin
 void service_repair_hurry(struct service *service, uint64_t handle);
 
 /* ---- monitor.c ---- */
-/* Of the last round of the worklist; the good replicas are those of this moment. */
+/* Of the last round of the worklist, without the good replicas. */
 struct replica_counts service_replica_counts(const struct service *service);
 /* True unless it is known that any one machine may be stopped without risk to chunks that await
  * repair. */

@@ -73,9 +73,16 @@ static void each_replica(FILE *out, const char *name, const struct figures *from
         [CHUNK_LOCATION_CORRUPT] = "corrupt",
         [CHUNK_LOCATION_INCOMING] = "incoming",
     };
+    struct replica_counts counts = service_replica_counts(from->service);
+    const struct registry *registry = service_registry(from->service);
+    const struct chunkmap *map = ns_chunkmap(service_ns(from->service));
+    for (size_t i = 0; i < registry->count; i++) {
+        if (registry->servers[i]->up) {
+            counts.replicas[CHUNK_LOCATION_OK] += chunkmap_usage(map, i).replicas;
+        }
+    }
     for (size_t i = 0; i < CHUNK_LOCATION_STATES; i++) {
-        labelled_value(out, name, "state", names[i],
-                       service_replica_counts(from->service).replicas[i]);
+        labelled_value(out, name, "state", names[i], counts.replicas[i]);
     }
 }
 
