@@ -231,10 +231,13 @@ class Scenes:
         cluster, servers = self.cluster, self.cluster.servers
         leader, before = cluster.leader(), servers["copies"]
         run(GFSCTL, "set", "repair_grace_s", 1)
+        lost = time.monotonic()
         servers.process.send_signal(signal.SIGUSR1)
+        cluster.wait(lambda: servers["copies"] > before, "repair has begun")
+        began = cluster.wait(lambda: leader.metric("chunks_under_replicated"), "the loss is counted")
+        row["counted_s"], row["copies_by_then"] = began - lost, servers["copies"] - before
+        before = servers["copies"]
         with self.watching(leader, row):
-            began = cluster.wait(lambda: servers["copies"] > before, "repair has begun")
-            before = servers["copies"]
             self.work(self.args.seconds)
         row["copies_per_s"] = (servers["copies"] - before) / (time.monotonic() - began)
         row["running_copies"] = leader.metric("repair_copies") or 0
