@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from daemon import BIN
 from hosts import Switch
 from machine_rig import ForegroundMachine, machines_on
 from test_examples import help_examples
@@ -171,6 +172,24 @@ def test_a_disk_that_is_full_at_the_start_serves_when_space_is_free(add, small_d
     assert machine.run("gfsctl cat /file") == "kept\n"
     machine.run(f"rm {disk}/filler; mount -o remount,size=2g {disk}")
     wait_until(lambda: servers_up() == 3, "its chunkserver is back", 60)
+    machine.stop()
+
+
+@pytest.mark.parametrize("victim", ["gfs-master", "gfs-chunkserver"])
+def test_a_daemon_that_is_killed_while_it_starts_is_restarted(add, victim):
+    machine = add()
+    start(machine, "init --masters 1 a b c")
+    machine.stop()
+    programs = machine.folder / "programs"
+    programs.mkdir()
+    for name in {"gfs-master", "gfs-chunkserver"} - {victim}:
+        (programs / name).symlink_to(Path(BIN, name).resolve())
+    (programs / victim).write_text(
+        f'#!/bin/sh\ncase "$*" in *--listen*) mkdir {programs}/once && kill -9 $$;; esac\n'
+        f'exec "{Path(BIN, victim).resolve()}" "$@"\n')
+    (programs / victim).chmod(0o755)
+    assert start(machine, "join --bin programs a")["servers"] == 3
+    assert "killed by signal 9); restarting it" in machine.errors()
     machine.stop()
 
 

@@ -31,6 +31,7 @@ struct child {
     bool is_gateway;                /* it has no --data, and users rely on its port */
     bool may_rebuild;               /* then it has no page until that is over */
     bool awaits_space;              /* its first start has failed on a full disk */
+    int start_retries;              /* left to supervisor_check, if it is killed */
     const char *const *usual;       /* further options, NULL-terminated; may be NULL */
     const char *const *options;     /* likewise */
     pid_t pid;                      /* 0: not running */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/loop/loop.h"
@@ -15,6 +16,7 @@
 #define SUPERVISOR_LOCK_WAIT_US   2000000
 #define SUPERVISOR_STOP_US        10000000
 #define SUPERVISOR_BACKOFF_MAX_US 10000000 /* a run this long also resets the backoff */
+#define SUPERVISOR_START_RETRIES  3
 #define SUPERVISOR_PATH_BYTES     (CHILD_PATH_BYTES + 8)
 
 struct restart {
@@ -87,10 +89,20 @@ static void wait_until_unlocked(const struct child *child, uint64_t deadline_us)
 enum ctl_exit supervisor_check(const struct ctl *ctl, struct child *children, int count)
 {
     for (int i = 0; i < count; i++) {
-        if (!child_is_running(&children[i])) {
-            char line[CHILD_LINE_BYTES];
-            child_describe_end(&children[i], line);
-            return ctl_fail(ctl, "%s did not start: %s", children[i].name, line);
+        struct child *child = &children[i];
+        if (child_is_running(child)) {
+            continue;
+        }
+        char line[CHILD_LINE_BYTES];
+        child_describe_end(child, line);
+        /* SIGKILL comes from outside, as for lack of memory, and says nothing about its disk. */
+        bool was_killed = WIFSIGNALED(child->status) && WTERMSIG(child->status) == SIGKILL;
+        if (!was_killed || child->start_retries-- <= 0) {
+            return ctl_fail(ctl, "%s did not start: %s", child->name, line);
+        }
+        ctl_fail(ctl, "%s ended (%s); restarting it", child->name, line);
+        if (spawn(ctl, child) != CTL_OK) {
+            return CTL_FAILED;
         }
     }
     return supervisor_is_stopping() ? CTL_FAILED : CTL_OK;
@@ -102,6 +114,7 @@ enum ctl_exit supervisor_start(const struct ctl *ctl, struct child *children, in
     enum ctl_exit result = CTL_OK;
     for (int i = 0; i < count && result == CTL_OK; i++) {
         wait_until_unlocked(&children[i], deadline_us);
+        children[i].start_retries = SUPERVISOR_START_RETRIES;
         result = spawn(ctl, &children[i]);
     }
     for (int i = 0; i < count; i++) {

@@ -18,7 +18,7 @@ bool supervisor_is_stopping(void);
 /* Starts the children side by side and waits until they listen, without a time limit: a large
  * directory may take minutes. Prints the error, unless the cause is a request to stop. */
 enum ctl_exit supervisor_start(const struct ctl *ctl, struct child *children, int count);
-/* Fails, and prints why, if one of them has ended. */
+/* Fails, and prints why, if one of them has ended. Restarts one that was killed, a few times. */
 enum ctl_exit supervisor_check(const struct ctl *ctl, struct child *children, int count);
 /* Reports children that end, and restarts them if asked to. Returns at a request to stop,
  * or at until_us of clock_now_us. */
