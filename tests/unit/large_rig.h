@@ -26,6 +26,7 @@ static void large_begin(struct rig *rig, uint32_t servers, uint32_t racks)
         void *old;
         assert_int_equal(registry_register(&rig->registry, &claim, rig->now_ms, &server, &old),
                          GFS_OK);
+        server->reported = true;
         server->machine_id = 1 + i / 5;
         server->rack_id = (uint16_t)(i * racks / servers);
     }

@@ -57,6 +57,7 @@ static void add_on_machine(struct rig *rig, const char *rack, const char *machin
         .link = &rig->links[rig->registry.count],
     };
     assert_int_equal(registry_register(&rig->registry, &claim, rig->now_ms, &server, &old), GFS_OK);
+    server->reported = true;
 }
 
 static void add_labelled(struct rig *rig, const char *rack, const char *labels)

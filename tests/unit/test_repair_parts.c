@@ -333,6 +333,23 @@ static void a_bad_replica_of_an_empty_part_is_a_leftover(void **state)
     }
 }
 
+/* Its report may bring a part that it has rebuilt just before it lost its connection. */
+static void no_part_goes_to_a_server_before_its_report(void **state)
+{
+    struct rig rig;
+    rig_begin(&rig, 0);
+    add_machines(&rig, 7, 1, 1);
+    struct chunk *chunk = add_coded(&rig, 10, FIRST_SIX);
+    chunk_remove_location(&rig.map, part_of(&rig, chunk, 0), 0);
+    server_at(&rig, 0)->reported = server_at(&rig, 6)->reported = false;
+    assert_int_equal(run_to_rest(&rig), 0);
+    server_at(&rig, 6)->reported = true;
+    rig.now_ms += 10000;
+    assert_true(run_to_rest(&rig) > 0);
+    assert_int_equal(chunk_location(&rig.map, part_of(&rig, chunk, 0), 0).server, 6);
+    rig_end(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +359,7 @@ int main(void)
         cmocka_unit_test(a_part_is_judged_by_its_siblings),
         cmocka_unit_test(the_fewest_spare_parts_come_first_and_all_sources_pay),
         cmocka_unit_test(no_machine_gets_more_than_m_parts),
+        cmocka_unit_test(no_part_goes_to_a_server_before_its_report),
         cmocka_unit_test(parts_spread_to_new_machines_and_come_to_rest),
         cmocka_unit_test(parts_spread_whichever_servers_are_emptiest),
         cmocka_unit_test(no_part_moves_while_another_is_missing),

@@ -117,7 +117,8 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
     }
     ret_rank->spread_cost = cost_of_part(subject, server);
     ret_rank->part_flags = ret_rank->spread_cost / PART_RACK_LIMIT;
-    return ret_rank->spread_cost < PART_BARRED && server->knows_coding;
+    /* Until a server has reported, it may have a sibling that the master does not know of. */
+    return ret_rank->spread_cost < PART_BARRED && server->knows_coding && server->reported;
 }
 
 /* A misplaced chunk has enough replicas: a copy that improves nothing would be trimmed again. */
