@@ -260,10 +260,14 @@ static bool should_move(const struct repair_view *view, const struct registry_se
     if (!serves(from) || !registry_takes_chunks(to) || to->slow ||
         fill_percent(view, from) <= fill_percent(view, to) + 1.1 * view->limits.balance_percent)
         return false;
+    /* A larger chunk would leave the target almost as full as the source was, and must stay. */
+    double max_bytes = (fill_percent(view, from) - fill_percent(view, to)) / 100 *
+                       (double)to->load.capacity_bytes / (1.1 * 1.5);
     while ((chunk = chunkmap_walk(view->map, &at)) != NULL)
         if (has_good(view, chunk, from->slot) && !has_good(view, chunk, to->slot) &&
-            chunk->length_bytes > 0 && !repair_policy_of(view, chunk).label &&
-            !chunk_is_part(chunk) && !costs_spread(view, chunk, from->slot, to->slot))
+            chunk->length_bytes > 0 && chunk->length_bytes < max_bytes &&
+            !repair_policy_of(view, chunk).label && !chunk_is_part(chunk) &&
+            !costs_spread(view, chunk, from->slot, to->slot))
             return true;
     return false;
 }
