@@ -3,7 +3,6 @@
  * of the wall clock.
  */
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "service_core.h"
 #include "service_op.h"
@@ -18,8 +17,7 @@
 struct service_clock {
     uint64_t advanced_ms;    /* loop_now_ms when the uptime was last advanced */
     int64_t saved_uptime_ms; /* 0: not saved by this master yet */
-    int64_t first_uptime_ms;
-    int64_t wall_offset_ms; /* wall clock minus loop_now_ms, at the last tick */
+    int64_t wall_offset_ms;  /* wall clock minus loop_now_ms, at the last tick */
 };
 
 static void report_step(struct service *service, int64_t step_ms, const char *when)
@@ -34,7 +32,6 @@ static enum gfs_err service_clock_init(struct service *service)
     int64_t wall_ms = service_own_wall_ms();
     struct event last;
     clock->advanced_ms = loop_now_ms();
-    clock->first_uptime_ms = ns_uptime_ms(service->parts.ns);
     clock->wall_offset_ms = wall_ms - (int64_t)clock->advanced_ms;
     ns_anonymous_begin(service->parts.ns, ns_uptime_ms(service->parts.ns));
     /* A clock that is ahead at the start cannot be told from downtime. */
@@ -93,16 +90,8 @@ static void service_clock_tick(struct service *service)
     watch_wall_clock(service);
 }
 
-/* The next leader goes on from the saved uptime. By a later one, its trash would look too old. */
-static void service_clock_release(struct service *service)
-{
-    const struct service_clock *clock = module_clock(service);
-    ns_uptime_set(service->parts.ns, MAX(clock->first_uptime_ms, clock->saved_uptime_ms));
-}
-
 const struct master_module clock_module = {
     .state_bytes = sizeof(struct service_clock),
     .init = service_clock_init,
     .tick = service_clock_tick,
-    .release = service_clock_release,
 };

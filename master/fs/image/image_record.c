@@ -383,7 +383,7 @@ static enum gfs_err image_history(struct image *image, const struct image_record
         return image_damage(image, record, "bad beginning of what is remembered");
     }
     trash_state(image->ns)->history_ms = (int64_t)stored->since_ms;
-    ns_uptime_set(image->ns, (int64_t)stored->uptime_ms);
+    ns_uptime_restore(image->ns, (int64_t)stored->uptime_ms);
     return GFS_OK;
 }
 

@@ -317,6 +317,7 @@ struct namespace
     int64_t stamp_ms;          /* of the last ns_stamp */
     uint32_t stamp_count;      /* earlier ones within that millisecond */
     int64_t uptime_ms;         /* see super.h */
+    int64_t saved_uptime_ms;   /* in the journal; 0: none */
     uint64_t files;
     uint64_t directories;
     uint64_t length_bytes;

@@ -354,13 +354,14 @@ void record_delete_past(const struct past *past, struct changes *changes)
     changes_delete(changes, key, sizeof(key));
 }
 
-void record_put_history(const struct namespace *ns, struct changes *changes)
+void record_put_history(struct namespace *ns, struct changes *changes)
 {
     uint8_t key[RECORD_NAME_KEY_BYTES];
     record_set_key(key, RECORD_KIND_PAST, 0);
     Gfs__HistoryRecord record = GFS__HISTORY_RECORD__INIT;
     record.since_ms = (uint64_t)ns->trash.history_ms;
     record.uptime_ms = (uint64_t)ns->uptime_ms;
+    ns->saved_uptime_ms = ns->uptime_ms;
     record_put(changes, key, sizeof(key), &record.base);
 }
 

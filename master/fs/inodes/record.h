@@ -60,7 +60,7 @@ void record_policy_init(struct record_policy *stored, const struct policy *polic
 /* What the file has in this segment now; deletes the key when that is nothing. */
 void record_put_segment(const struct namespace *ns, const struct inode *file, uint32_t segment,
                         struct changes *changes);
-void record_put_history(const struct namespace *ns, struct changes *changes);
+void record_put_history(struct namespace *ns, struct changes *changes);
 void record_put_past(const struct past *past, struct changes *changes);
 void record_delete_past(const struct past *past, struct changes *changes);
 

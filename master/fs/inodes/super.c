@@ -30,6 +30,8 @@ void ns_stop(struct namespace *ns)
     ns->open_files.reservations.count = 0;
     ns->open_files.reservations.bytes = 0;
     ns->goals.walk.top = 0;
+    /* The next leader goes on from there. By a later uptime, its trash would look too old. */
+    ns_uptime_restore(ns, ns->saved_uptime_ms);
 }
 
 #define BEGIN_AGAIN_INODES  (1ull << 32)
@@ -140,7 +142,13 @@ void ns_uptime_set(struct namespace *ns, int64_t uptime_ms)
     ns->chunkmap.now_s = (uint32_t)((ns->uptime_ms + 999) / 1000);
 }
 
-enum gfs_err ns_uptime_save(const struct namespace *ns, struct changes *changes)
+void ns_uptime_restore(struct namespace *ns, int64_t saved_ms)
+{
+    ns->saved_uptime_ms = saved_ms;
+    ns_uptime_set(ns, saved_ms);
+}
+
+enum gfs_err ns_uptime_save(struct namespace *ns, struct changes *changes)
 {
     if (past_first(&ns->trash.past) == NULL && ns->retention.records == 0 && !saved_is_in_use(ns)) {
         return GFS_ERR_NOT_FOUND;

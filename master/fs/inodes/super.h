@@ -84,9 +84,11 @@ enum gfs_err ns_format_set_readers(struct namespace *ns, uint32_t format,
 int64_t ns_uptime_ms(const struct namespace *ns);
 /* REQUIRES: a serving master adds no more than the real time since its last call. */
 void ns_uptime_set(struct namespace *ns, int64_t uptime_ms);
+/* Falls back to a value that the journal has. */
+void ns_uptime_restore(struct namespace *ns, int64_t saved_ms);
 /* Records the uptime. NOT_FOUND: there is no trash, name history or retention that needs it.
  * NO_MEMORY. */
-enum gfs_err ns_uptime_save(const struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
+enum gfs_err ns_uptime_save(struct namespace *ns, struct changes *changes) GFS_MUST_CHECK;
 
 /* For followers, which load no accounts and leave such users to the leader. */
 void ns_note_account(struct namespace *ns, const uint8_t *key, size_t key_bytes);
