@@ -7,6 +7,7 @@ import signal
 import pytest
 from daemon import freeze
 from masters import GroupCluster, in_use
+from test_full_disk import SIZES, fill
 from test_rebuild import begin_rebuild, lose_master, skip_epoch, wait_serving, wait_told
 from waiting import wait_until
 
@@ -119,6 +120,39 @@ def test_only_the_share_of_a_lost_server_is_sent_again(filled):
     wait_until(lambda: sent(filled) - before > RECORDS // 2, "its share has moved")
     assert sent(filled) - before < RECORDS
     assert rebuilt_from(filled, filled.servers[:1]) == names("d", DIRS) + ["last"]
+
+
+@pytest.mark.parametrize("leaves_early", [True, False], ids=["new", "drained"])
+def test_servers_that_have_left_do_not_own_the_only_copies(filled, leaves_early):
+    old = list(filled.servers)
+    added = [filled.add_server(start=False) for _ in range(3)]
+    for server in added:
+        server.start()
+    filled.wait_servers_up(6)
+    if not leaves_early:
+        wait_told(filled)
+        for server in added:
+            filled.ok("drain", "--wait", server.addr)
+    for server in added:
+        server.kill()
+    filled.wait_servers_up(3)
+    filled.ok("mkdir", *names("/e", 200))
+    wait_told(filled)
+    assert rebuilt_from(filled, old) == names("d", DIRS) + names("e", 200) + ["last"]
+
+
+@pytest.mark.root
+def test_full_servers_do_not_own_the_only_copies(filled, small_disk):
+    old = list(filled.servers)
+    disk = small_disk("96m")
+    for name in "abc":
+        filled.add_server(*SIZES, data=os.path.join(disk, name))
+    filled.wait_servers_up(6)
+    wait_told(filled)
+    fill(os.path.join(disk, "other"))
+    filled.ok("mkdir", *names("/e", DIRS))
+    wait_told(filled)
+    assert rebuilt_from(filled, old) == names("d", DIRS) + names("e", DIRS) + ["last"]
 
 
 @pytest.mark.parametrize("is_wiped", [True, False], ids=["wiped", "restored"])

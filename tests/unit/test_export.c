@@ -285,6 +285,24 @@ static void a_server_that_misses_part_of_a_pass_needs_another(void **state)
     export_free(export);
 }
 
+static void a_move_that_two_new_servers_miss_removes_nothing(void **state)
+{
+    struct export *export = export_of(3);
+    pass(export);
+    for (uint16_t slot = 3; slot < 6; slot++) {
+        add_server(export, slot, slot);
+    }
+    up[5] = false;
+    export_begin_pass(export, ++stamp, up);
+    export_check_move(export);
+    assert_true(scan(export).all_removals > 0);
+    export_doubt(export, 4);
+    export_check_move(export);
+    assert_int_equal(scan(export).all_removals, 0);
+    assert_false(export_pass_has_mode(export, EXPORT_ALL)); /* its end would drop copies */
+    export_free(export);
+}
+
 static void the_ring_changes_once_the_last_move_is_over(void **state)
 {
     struct export *export = export_of(3);
@@ -401,6 +419,7 @@ int main(void)
         cmocka_unit_test(a_held_key_stays_in_the_log_until_it_is_sent),
         cmocka_unit_test(each_server_gets_its_share_and_later_only_what_moves),
         cmocka_unit_test(a_server_that_misses_part_of_a_pass_needs_another),
+        cmocka_unit_test(a_move_that_two_new_servers_miss_removes_nothing),
         cmocka_unit_test(the_ring_changes_once_the_last_move_is_over),
         cmocka_unit_test(many_tombstones_cause_a_pass_that_keeps_the_queues),
         cmocka_unit_test(the_next_master_sends_each_server_what_it_lacks),

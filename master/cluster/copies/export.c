@@ -282,6 +282,11 @@ void export_count_tombstones(struct export *export, uint64_t count)
     export->tombstones += count;
 }
 
+bool export_has_failed(const struct export *export, uint16_t slot)
+{
+    return export->servers[slot].has_failed;
+}
+
 uint64_t export_queued(const struct export *export, uint16_t slot)
 {
     return HASH_COUNT(export->servers[slot].queue) + HASH_COUNT(export->servers[slot].in_flight);
@@ -446,6 +451,24 @@ bool export_pass_has_mode(const struct export *export, enum export_mode mode)
         }
     }
     return false;
+}
+
+void export_check_move(struct export *export)
+{
+    size_t missing = 0;
+    bool removes = false;
+    for (size_t slot = 0; export->moved_until == EXPORT_MOVING && slot < export->ring.slot_count;
+         slot++) {
+        if (export->ring.hashes[slot] == export->previous.hashes[slot]) {
+            removes |= export->servers[slot].mode != EXPORT_NOTHING;
+        } else {
+            missing += export->ring.hashes[slot] != 0 && !export_tracks(export, slot);
+        }
+    }
+    /* The old owners keep copies that no tombstone would reach, so they need a pass too. */
+    if (removes && missing >= EXPORT_COPIES - 1) {
+        export_doubt_all(export);
+    }
 }
 
 void export_advance(struct export *export, const struct export_key *cursor, uint64_t records)

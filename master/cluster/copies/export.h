@@ -14,6 +14,7 @@
  * - A tracked server has the changes of the log up to its position, and later ones are queued,
  *   held or not read yet. A pass brings it what else it lacks.
  * - Outside of a pass, a tracked server with an empty queue has a live copy only of what it owns.
+ * - A move removes no copy while more than one of the new servers is in doubt.
  * - A pass sends nothing before a checkpoint with its beginning is durable.
  */
 #ifndef MASTER_EXPORT_H
@@ -65,6 +66,8 @@ void export_put_back(struct export *export, uint16_t slot, const struct export_k
 /* Ends the batch in flight. If it has not arrived, its keys are queued again. */
 void export_done(struct export *export, uint16_t slot, bool has_arrived);
 void export_count_tombstones(struct export *export, uint64_t count);
+/* True if its last batch has not arrived. */
+bool export_has_failed(const struct export *export, uint16_t slot);
 /* Keys that are queued or in flight. */
 uint64_t export_queued(const struct export *export, uint16_t slot);
 
@@ -91,6 +94,8 @@ void export_begin_pass(struct export *export, uint64_t stamp, const bool up[EXPO
 void export_get_plan(const struct export *export, struct export_plan *ret_plan);
 enum export_mode export_mode_of(const struct export *export, uint16_t slot);
 bool export_pass_has_mode(const struct export *export, enum export_mode mode);
+/* Call before the pass removes copies. Abandons a move whose new servers miss it. */
+void export_check_move(struct export *export);
 /* Each server of the pass has got so many more records up to this key, or is in doubt. */
 void export_advance(struct export *export, const struct export_key *cursor, uint64_t records);
 /* A server of mode EXPORT_ALL has confirmed the end of the pass. */

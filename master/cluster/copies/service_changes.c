@@ -30,10 +30,9 @@ uint64_t service_tell_gap_ms(const struct service_tell *tell)
 
 /* ---- servers ------------------------------------------------------------------------------- */
 
-static bool set_server(struct service_tell *tell, const struct registry_server *server,
-                       bool is_gone)
+static bool set_server(struct service_tell *tell, const struct registry_server *server, bool leaves)
 {
-    uint64_t hash = is_gone ? 0 : max_u64(export_hash(server->uuid, GFS_UUID_BYTES), 1);
+    uint64_t hash = leaves ? 0 : max_u64(export_hash(server->uuid, GFS_UUID_BYTES), 1);
     return export_set_server(tell->export, server->slot, hash,
                              (uint32_t)export_hash(server->machine, strlen(server->machine)));
 }
@@ -44,14 +43,32 @@ static void set_behind(struct registry_server *server, bool behind)
     server->behind = behind;
 }
 
+/* Only a server that has its share, and is expected back, remains an owner while it is down. */
+static bool is_gone(const struct service_tell *tell, const struct registry_server *server,
+                    uint64_t now_ms)
+{
+    if (server->up) {
+        return !takes_copies(tell, server->slot);
+    }
+    return server->forgotten || registry_is_first_release(server) ||
+           server->duty == REGISTRY_DRAINING || !export_tracks(tell->export, server->slot) ||
+           now_ms - server->down_since_ms >= AWAY_MS;
+}
+
 static void look_at_servers(struct service_tell *tell, uint64_t now_ms)
 {
+    const struct registry *registry = service_registry(tell->service);
+    size_t writable = 0;
     tell->look_ms = now_ms + LOOK_MS;
-    for (size_t slot = 0; slot < service_registry(tell->service)->count; slot++) {
-        const struct registry_server *server = registry_get(service_registry(tell->service), slot);
-        bool is_gone = server->forgotten || registry_is_first_release(server) ||
-                       (!server->up && now_ms - server->down_since_ms >= AWAY_MS);
-        if (set_server(tell, server, is_gone)) {
+    for (size_t slot = 0; slot < registry->count; slot++) {
+        writable += registry->servers[slot]->up && !registry->servers[slot]->load.read_only;
+    }
+    for (size_t slot = 0; slot < registry->count; slot++) {
+        const struct registry_server *server = registry->servers[slot];
+        tell->is_full[slot] =
+            server->load.read_only && writable >= EXPORT_COPIES &&
+            (export_has_failed(tell->export, slot) || !export_tracks(tell->export, slot));
+        if (set_server(tell, server, is_gone(tell, server, now_ms))) {
             tell->quiet_since_ms = now_ms;
         }
     }

@@ -29,6 +29,7 @@ struct service_tell {
     uint16_t turn;               /* the slot whose turn it is */
     size_t turns_left;           /* one for each server, and the last for the pass */
     bool up[EXPORT_SERVERS_MAX]; /* takes_copies, as of the last tick */
+    bool is_full[EXPORT_SERVERS_MAX]; /* and other servers have its share */
     bool calling[EXPORT_SERVERS_MAX];
     bool check[EXPORT_SERVERS_MAX]; /* just registered: verify what it has */
     uint64_t next_ms[EXPORT_SERVERS_MAX];
@@ -47,7 +48,7 @@ struct service_tell {
 static inline bool takes_copies(const struct service_tell *tell, uint16_t slot)
 {
     const struct registry_server *server = registry_get(service_registry(tell->service), slot);
-    return server->up && !registry_is_first_release(server);
+    return server->up && !registry_is_first_release(server) && !tell->is_full[slot];
 }
 
 static inline bool has_unnoted_entries(const struct service_tell *tell)

@@ -395,6 +395,7 @@ static void end_pass(struct service_tell *tell, uint64_t now_ms)
 static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
 {
     for (int part = 0; part < 2 && tell->scan != NULL && tell->pass_calls == 0; part++) {
+        export_check_move(tell->export);
         send_scanned(tell);
     }
     if (tell->pass_calls > 0) {
@@ -414,6 +415,7 @@ static void go_on_with_pass(struct service_tell *tell, uint64_t now_ms)
         }
         return;
     }
+    export_check_move(tell->export);
     for (; tell->scanned && tell->scan_group < export_ring(tell->export)->slot_count &&
            tell->pass_calls < TELL_PASS_CALLS;
          tell->scan_group++) {
