@@ -326,6 +326,7 @@ def test_what_was_removed_while_a_server_was_away_is_not_silently_back(make_clus
     assert report["servers_behind"] == 1, report
     assert 0 < report["maybe_removed"] <= 7, report
     # Directories that only their doubtful entries tell of are made for these, and are there, too.
+    assert int(cluster.json("stat", "/lost+found")["mode"], 8) == 0o700
     found = cluster.ok("ls", "/lost+found").lines
     assert len(found) == report["names_unknown"], report
     # Afterwards that server is told all, too, and is as good as any.

@@ -29,6 +29,7 @@ static const uint8_t cluster_id[GFS_UUID_BYTES] = {7};
 static uint8_t servers[3][GFS_UUID_BYTES] = {{1}, {2}, {3}};
 
 struct rig {
+    bool is_partial[3];
     char dir[64];
     struct fresh_meta fresh;
     struct rebuild_facts *facts;
@@ -134,6 +135,7 @@ static inline void rebuild(struct rig *rig)
                                   .goal = 3,
                                   .now_ms = 1000000,
                                   .servers = servers,
+                                  .is_partial = rig->is_partial,
                                   .server_count = 3};
     uint32_t epoch;
     enum gfs_err err = rebuild_write(&input, &rig->fresh, &rig->outcome, &epoch);

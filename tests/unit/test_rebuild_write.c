@@ -151,6 +151,40 @@ static void what_only_a_server_that_was_away_tells_is_put_aside(void **state)
     rig_release(&rig);
 }
 
+/* File 2 was truncated, and the rest removed, while server 2 was away. So was all of file 3. */
+static void what_was_deleted_while_a_server_was_away_stays_deleted(void **state)
+{
+    for (int is_uncertain = 0; is_uncertain < 2; is_uncertain++) {
+        struct rig rig;
+        rig_init(&rig);
+        server_2_is_behind(&rig);
+        rig.is_partial[0] = rig.is_partial[1] = is_uncertain;
+        dir(&rig, 1, 3, 7);
+        file(&rig, 2, 0, 0, 7);
+        name(&rig, 1, "cut", 2, 7);
+        rig.teller = 2;
+        file(&rig, 3, 2 * SIZE, 0, 1);
+        policy(&rig, 1, POLICY_TRASH_S, 0);
+        for (uint64_t id = 2; id <= 3; id++) {
+            uint8_t key[RECORD_SEGMENT_KEY_BYTES] = {'S'};
+            uint8_t value[64];
+            Gfs__ChunkSegmentRecord segment = GFS__CHUNK_SEGMENT_RECORD__INIT;
+            segment.n_handles = 2;
+            segment.handles = (uint64_t[]){0, 10 * id};
+            be64_put(key + 1, id);
+            tell_bytes(&rig, key, sizeof(key), value,
+                       gfs__chunk_segment_record__pack(&segment, value), 1);
+            attributes(&rig, id, 'a', 7);
+        }
+        rebuild(&rig);
+        assert_int_equal(is_written(&rig, 'P', 1), is_uncertain);
+        assert_int_equal(is_written(&rig, 'C', 20), is_uncertain);
+        assert_true(is_written(&rig, 'C', 30));
+        assert_int_equal(rig.outcome.attributes_dropped, 0);
+        rig_release(&rig);
+    }
+}
+
 /* The master was lost while it brought server 2 up to date, which so has the newest copies. */
 static void a_record_that_a_current_server_has_too_stays_in_place(void **state)
 {
@@ -439,6 +473,7 @@ int main(void)
         cmocka_unit_test(policies_stay_with_their_directories),
         cmocka_unit_test(only_whole_attributes_of_known_inodes_are_kept),
         cmocka_unit_test(what_only_a_server_that_was_away_tells_is_put_aside),
+        cmocka_unit_test(what_was_deleted_while_a_server_was_away_stays_deleted),
         cmocka_unit_test(a_record_that_a_current_server_has_too_stays_in_place),
         cmocka_unit_test(the_format_is_never_lower_than_the_records_need),
         cmocka_unit_test(hard_links_stay_and_outdated_ones_go),

@@ -5,7 +5,8 @@
 #include "common/kv/kv.h"
 #include "rebuild_writer.h"
 
-#define MADE_MODE 0755u
+#define MADE_MODE       0755u
+#define LOST_FOUND_MODE 0700U /* its entries have lost the directories that protected them */
 
 static enum gfs_err write_made_dir(struct rebuild_writer *writer, uint64_t id)
 {
@@ -14,7 +15,7 @@ static enum gfs_err write_made_dir(struct rebuild_writer *writer, uint64_t id)
     record_set_key(key, RECORD_KIND_INODE, id);
     record.type = INODE_DIR;
     record.goal = writer->input->goal;
-    record.mode = MADE_MODE;
+    record.mode = id == writer->lost_found ? LOST_FOUND_MODE : MADE_MODE;
     record.mtime_ms = writer->input->now_ms;
     record.ctime_ms = writer->input->now_ms;
     return rebuild_put_message(writer, key, sizeof(key), &record.base);

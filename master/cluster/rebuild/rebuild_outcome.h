@@ -39,6 +39,7 @@ struct rebuild_input {
     uint32_t goal;
     int64_t now_ms;
     uint8_t (*servers)[GFS_UUID_BYTES]; /* by the numbers of tellers */
+    const bool *is_partial; /* likewise: it lacks part of its share, or has not sent all */
     size_t server_count;
 };
 

@@ -40,6 +40,7 @@ struct server {
     uint64_t gone_ms;      /* since when */
     uint32_t calls;        /* FACTS under way: 0 or 1 */
     bool told;
+    bool is_partial; /* no pass has given it its whole share, or some copies are unproven */
     bool reported;
     uint8_t after[KEY_MAX];
     size_t after_bytes;
@@ -100,6 +101,7 @@ static void on_facts(void *arg, const struct rpc_answer *answer)
         fail(rebuild, err);
         return;
     }
+    server->is_partial |= reply->pass == 0 || proven < reply->n_facts;
     rebuild->fact_count += proven;
     rebuild->unproven_count += reply->n_facts - proven;
     if (proven < reply->n_facts) {
@@ -464,10 +466,13 @@ static enum gfs_err finish(struct rebuild *rebuild, char *ret_detail)
         .now_ms = clock_wall_ms(),
     };
     uint8_t(*uuids)[GFS_UUID_BYTES] = calloc(rebuild->server_count + 1, GFS_UUID_BYTES);
+    bool is_partial[SERVERS_MAX];
     for (size_t i = 0; uuids != NULL && i < rebuild->server_count; i++) {
+        is_partial[i] = rebuild->servers[i]->is_partial || !rebuild->servers[i]->told;
         memcpy(uuids[i], rebuild->servers[i]->uuid, GFS_UUID_BYTES);
     }
     input.servers = uuids;
+    input.is_partial = is_partial;
     input.server_count = uuids != NULL ? rebuild->server_count : 0;
     struct ns_origin origin = {.kind = NS_ORIGIN_CHUNKSERVERS, .as_of_ms = input.now_ms};
     struct rebuild_outcome *outcome = calloc(1, sizeof(*outcome));

@@ -1,6 +1,7 @@
 /* What facts and reports say there is: the first of two walks over the facts. */
 #include <string.h>
 
+#include "master/cluster/copies/export_ring.h"
 #include "rebuild_writer.h"
 
 #define STAMP_EPOCH_SHIFT 40
@@ -121,19 +122,51 @@ static bool is_doubtful(const struct rebuild_writer *writer, const struct rebuil
     return fact->teller_count > 0;
 }
 
+/* With fewer servers missing or behind than a record has owners, a live one is never doubtful.
+ * Doubtful files still go to /lost+found, and keep their records. */
+bool rebuild_is_obsolete(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
+{
+    if (writer->owners - writer->current_owners >= min_u64(writer->owners, EXPORT_COPIES) ||
+        !is_doubtful(writer, fact)) {
+        return false;
+    }
+    switch (fact->key[0]) {
+    case RECORD_KIND_SERVER:
+    case RECORD_KIND_INODE:
+    case RECORD_KIND_NAME:
+        return false;
+    case RECORD_KIND_SEGMENT:
+    case RECORD_KIND_POLICY:
+    case RECORD_KIND_RARE: {
+        const struct rebuild_inode *inode =
+            fact->key_bytes >= RECORD_NAME_KEY_BYTES
+                ? rebuild_tree_find(writer->tree, be64_get(fact->key + 1))
+                : NULL;
+        return inode == NULL || !inode->doubtful;
+    }
+    default:
+        return true;
+    }
+}
+
 /* Keys of servers come before those of all else that may be doubted. */
 static enum gfs_err scan_server(struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
+    const struct rebuild_input *input = writer->input;
     Gfs__ServerRecord *record = gfs__server_record__unpack(NULL, fact->value_bytes, fact->value);
-    bool behind = record != NULL && (record->behind || record->forgotten) &&
-                  fact->key_bytes == 1 + GFS_UUID_BYTES;
-    gfs__server_record__free_unpacked(record, NULL);
-    for (size_t i = 0; behind && i < writer->input->server_count; i++) {
-        if (memcmp(writer->input->servers[i], fact->key + 1, GFS_UUID_BYTES) == 0) {
-            writer->behind[i] = true;
-            writer->out->servers_behind++;
+    if (record == NULL || fact->key_bytes != 1 + GFS_UUID_BYTES) {
+        gfs__server_record__free_unpacked(record, NULL);
+        return GFS_OK;
+    }
+    writer->owners += !record->forgotten;
+    for (size_t i = 0; i < input->server_count; i++) {
+        if (memcmp(input->servers[i], fact->key + 1, GFS_UUID_BYTES) == 0) {
+            writer->behind[i] = record->behind || record->forgotten;
+            writer->out->servers_behind += writer->behind[i];
+            writer->current_owners += !writer->behind[i] && !input->is_partial[i];
         }
     }
+    gfs__server_record__free_unpacked(record, NULL);
     return GFS_OK;
 }
 
@@ -269,9 +302,9 @@ enum gfs_err rebuild_scan(void *arg, const struct rebuild_fact *fact)
     case RECORD_KIND_NAME:
         return scan_name(writer, fact);
     case RECORD_KIND_SEGMENT:
-        return scan_segment(writer, fact);
+        return rebuild_is_obsolete(writer, fact) ? GFS_OK : scan_segment(writer, fact);
     case RECORD_KIND_PAST:
-        return scan_past(writer, fact);
+        return rebuild_is_obsolete(writer, fact) ? GFS_OK : scan_past(writer, fact);
     default:
         return GFS_OK;
     }

@@ -145,6 +145,9 @@ static enum gfs_err write_name(struct rebuild_writer *writer, const struct rebui
 static enum gfs_err write_fact(void *arg, const struct rebuild_fact *fact)
 {
     struct rebuild_writer *writer = arg;
+    if (rebuild_is_obsolete(writer, fact)) {
+        return GFS_OK;
+    }
     switch (fact->key[0]) {
     case RECORD_KIND_INODE:
         return write_inode(writer, fact);

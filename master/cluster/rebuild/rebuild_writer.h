@@ -23,8 +23,9 @@ struct rebuild_writer {
     uint32_t epoch;
     uint32_t format; /* 0: the super record was not found */
     uint32_t allowed_format;
-    bool *behind;        /* by the numbers of tellers */
-    uint64_t lost_found; /* the directory's inode, 0: none */
+    bool *behind;                  /* by the numbers of tellers */
+    size_t owners, current_owners; /* the cluster's servers; those that have sent a current share */
+    uint64_t lost_found;           /* the directory's inode, 0: none */
     struct rare_join rare;
     uint64_t rare_inode; /* of the last part that was seen */
 };
@@ -32,6 +33,8 @@ struct rebuild_writer {
 /* ---- rebuild_scan.c: what there is --------------------------------------------------------- */
 /* A rebuild_fact_fn: fills the tree and the chunks. */
 enum gfs_err rebuild_scan(void *arg, const struct rebuild_fact *fact) GFS_MUST_CHECK;
+/* True if the record was deleted while its servers were away. Call after the inodes and names. */
+bool rebuild_is_obsolete(const struct rebuild_writer *writer, const struct rebuild_fact *fact);
 void rebuild_see_handle(struct rebuild_writer *writer, uint64_t handle);
 void rebuild_see_epoch(struct rebuild_writer *writer, uint64_t epoch);
 /* What an entry names; 0: it is none. *ret_order is 0 if it is the inode's only name. */
