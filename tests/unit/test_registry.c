@@ -178,10 +178,12 @@ static void a_former_leader_keeps_slots_and_reports_but_no_duties(void **state)
     assert_int_equal(claim_with(2, "h:2", 0, &links[0], &server), GFS_OK);
     server->known = server->slow = true;
     server->duty = REGISTRY_DRAINING;
+    server->mark = (struct registry_mark){.is_known = true, .run = 7};
     assert_ptr_equal(registry_disconnect(&registry, &links[0], 10), server);
     registry_follow(&registry, DEAD_MS);
     assert_ptr_equal(registry_find(&registry, server->uuid), registry_get(&registry, 1));
     assert_true(server->known && !server->slow && server->duty == REGISTRY_IN_SERVICE);
+    assert_true(server->mark.is_known && server->mark.run == 7); /* or it holds up deletion */
     registry_lead(&registry);
     assert_int_equal(registry_restore(&registry, &gone, 20), GFS_OK);
     assert_int_equal(registry_known_count(&registry), 1);

@@ -338,6 +338,7 @@ void registry_follow(struct registry *registry, uint64_t dead_after_ms)
                                            .machine_id = was.machine_id,
                                            .forgotten = was.forgotten,
                                            .known = was.known,
+                                           .mark = was.mark,
                                            .down_since_ms = was.down_since_ms,
                                            .by_uuid = was.by_uuid};
         memcpy(server->uuid, was.uuid, GFS_UUID_BYTES);
