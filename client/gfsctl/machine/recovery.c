@@ -231,6 +231,10 @@ static void remember_group_size(struct plan *plan, const char *credential)
     } else if (plan_get(plan, SETTING_MASTERS) == NULL && enrolment_masters(credential, masters)) {
         snprintf(count, sizeof count, "%u", masters_count(masters) | 1);
         settings_set(&plan->settings, SETTING_MASTERS, count);
+        if (masters_count(masters) == 1) { /* it may have been saved before the others joined */
+            ctl_fail(plan->ctl, "note: without --masters, the cluster gets one master, because "
+                                "the credential names one");
+        }
     }
     settings_set(&plan->settings, SETTING_JOIN, NULL);
     settings_set(&plan->settings, SETTING_MEMBER, NULL);
