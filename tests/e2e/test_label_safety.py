@@ -45,6 +45,21 @@ def test_files_that_get_a_label_keep_their_machines_and_racks(make_cluster):
     assert cluster.json("whatif", "--down", "rack:a")["lost"] == 0
 
 
+@pytest.mark.parametrize("clones", [["a"], ["a", "b"]], ids=["one", "two"])
+def test_clones_follow_their_label_after_the_original_is_gone(make_cluster, clones):
+    cluster = start(make_cluster, ["a1"], ["a2"], ["a3"])
+    cluster.put_bytes(DATA, "/original")
+    for name in clones:
+        cluster.ok("snapshot", "/original", f"/fast/{name}")
+    cluster.ok("rm", "--now", "/original")
+    fast = {cluster.add_server("--host", f"a{i}", "--rack", "a", *SSD).addr for i in (4, 5, 6)}
+    cluster.wait_servers_up(6)
+    cluster.ok("policy", "set", "/fast", "label=ssd")
+    wait_until(lambda: fast == {replica["addr"] for replica
+                                in cluster.json("stat", "/fast/a")["chunks"][0]["replicas"]},
+               "the chunk has moved to the label", 20)
+
+
 def test_racks_1_keeps_a_chunk_on_its_label_unless_a_snapshot_needs_more(make_cluster):
     cluster = start(make_cluster, ["a1", *SSD], ["a2", *SSD], ["a3", *SSD], ["b1"], ["c1"])
     cluster.ok("policy", "set", "/fast", "label=ssd")

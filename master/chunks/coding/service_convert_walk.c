@@ -63,6 +63,17 @@ static bool is_unsafe(const struct planner *planner, const struct chunk *chunk,
            repair_is_unsafe(&planner->view, chunk, health, planner->file.plan.promised);
 }
 
+/* Repair finds a chunk's label through its owner. A lease may still be that of the former one. */
+static void adopt_if_labelled(const struct planner *planner, const struct chunk *chunk)
+{
+    struct namespace *ns = service_ns(planner->service);
+    if (planner->file.policy.label != 0 && ns_chunk_owner(ns, chunk) == NULL &&
+        !lease_is_known(service_leases(planner->service), chunk->handle)) {
+        (void)ns_chunk_adopt(ns, planner->file.inode,
+                             chunkmap_find(ns_chunkmap(ns), chunk->handle));
+    }
+}
+
 /* Gives the chunk its goal and its mark of encryption. False: it had both. */
 static bool adjust(struct planner *planner, const struct chunk *chunk,
                    const struct convert_verdict *verdict)
@@ -104,6 +115,7 @@ static bool examine(void *arg, const struct inode *file, uint32_t index, const s
     const struct convert_verdict verdict = planner_judge(planner, file, chunk);
     struct repair_health health;
     bool has_work = adjust(planner, chunk, &verdict) || verdict.kind != CONVERT_NOTHING;
+    adopt_if_labelled(planner, chunk);
     repair_health(&planner->view, chunk, &health);
     bool falls_short = is_unsafe(planner, chunk, &health);
     if (planner->pass == WORKLIST_ROUND && verdict.kind != CONVERT_NOTHING) {
