@@ -234,7 +234,7 @@ class Scenes:
         lost = time.monotonic()
         servers.process.send_signal(signal.SIGUSR1)
         cluster.wait(lambda: servers["copies"] > before, "repair has begun")
-        began = cluster.wait(lambda: leader.metric("chunks_under_replicated"), "the loss is counted")
+        began = cluster.wait(lambda: leader.metric("chunks_under_replicated"), "a first count")
         row["counted_s"], row["copies_by_then"] = began - lost, servers["copies"] - before
         before = servers["copies"]
         with self.watching(leader, row):

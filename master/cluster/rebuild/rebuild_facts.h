@@ -11,7 +11,7 @@
 #include "master/cluster/copies/copies.h"
 #include "rebuild.pb-c.h"
 
-#define REBUILD_TELLERS 3u
+#define REBUILD_TELLERS 3u /* as many as a record has owners */
 
 struct rebuild_facts;
 

@@ -1,7 +1,6 @@
 /* What facts and reports say there is: the first of two walks over the facts. */
 #include <string.h>
 
-#include "master/cluster/copies/export_ring.h"
 #include "rebuild_writer.h"
 
 #define STAMP_EPOCH_SHIFT 40
@@ -126,7 +125,7 @@ static bool is_doubtful(const struct rebuild_writer *writer, const struct rebuil
  * Doubtful files still go to /lost+found, and keep their records. */
 bool rebuild_is_obsolete(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
-    if (writer->owners - writer->current_owners >= min_u64(writer->owners, EXPORT_COPIES) ||
+    if (writer->owners - writer->current_owners >= min_u64(writer->owners, REBUILD_TELLERS) ||
         !is_doubtful(writer, fact)) {
         return false;
     }
