@@ -90,8 +90,37 @@ bool object_record_is_encrypted(ProtobufCBinaryData name, ProtobufCBinaryData va
     return is_encrypted;
 }
 
+/* Sync tools store a file's mtime and digest in these, and trust them more than the ETag. */
+static bool describes_bytes(const char *header)
+{
+    static const char *const names[] = {"x-amz-meta-mtime", "x-amz-meta-md5chksum",
+                                        "x-amz-meta-s3cmd-attrs", "x-amz-meta-mc-attrs"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(header, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* It only reorders the array, whose owner frees all elements. */
+static void drop_descriptions(Gfs__S3ObjectRecord *inout_record)
+{
+    Gfs__S3Field **headers = inout_record->headers;
+    size_t kept = 0;
+    for (size_t i = 0; i < inout_record->n_headers; i++) {
+        Gfs__S3Field *header = headers[i];
+        if (!describes_bytes(header->name)) {
+            headers[i] = headers[kept];
+            headers[kept++] = header;
+        }
+    }
+    inout_record->n_headers = kept;
+}
+
 void object_record_outdate(Gfs__S3ObjectRecord *inout_record, uint64_t stamp)
 {
+    drop_descriptions(inout_record);
     inout_record->etag = inout_record->upload_id = (char *)protobuf_c_empty_string;
     inout_record->checksum = (ProtobufCBinaryData){0};
     inout_record->checksum_type = inout_record->part_count = 0;

@@ -15,6 +15,7 @@ import pytest
 import guide
 from daemon import ROOT
 from gateways import error_of, make_certificate
+from versions import set_versioning
 from waiting import SLOW, wait_until
 
 GATEWAY_OPTIONS = ("--part-wait-ms", "60000")
@@ -147,6 +148,28 @@ def test_awscli_with_temporary_credentials(site, run, tree, bucket):
     run(*aws, "s3", "sync", tree, f"s3://{bucket}", AWS_ACCESS_KEY_ID=given["AccessKeyId"],
         AWS_SECRET_ACCESS_KEY=given["SecretAccessKey"], AWS_SESSION_TOKEN=given["SessionToken"])
     assert site.cluster.get_bytes(f"/buckets/{bucket}/dir/large") == contents(tree)["dir/large"]
+
+
+@pytest.mark.parametrize("is_versioned", [False, True])
+def test_a_sync_fetches_a_file_that_was_edited_by_other_means(site, s3, bucket, run, folder,
+                                                              is_versioned):
+    remote = f":s3,provider=Other,env_auth,endpoint='{site.gateway.url}':{bucket}"
+    path = Path(folder, "local", "k")
+    path.parent.mkdir()
+    path.write_bytes(b"before")
+    os.utime(path, (1000, 1000))
+    if is_versioned:
+        set_versioning(s3, bucket, "Enabled")
+    run("rclone", "copy", "--s3-upload-cutoff=0", "--metadata", "--metadata-set=mine=stays",
+        "local", remote)
+    for size in 3, 6:
+        site.cluster.ok("truncate", str(size), f"/buckets/{bucket}/k")
+    if is_versioned:  # archiving gives the edited file a valid record again
+        marker = s3.delete_object(Bucket=bucket, Key="k")["VersionId"]
+        s3.delete_object(Bucket=bucket, Key="k", VersionId=marker)
+    run("rclone", "sync", remote, "local")
+    assert path.read_bytes() == b"bef\0\0\0"
+    assert s3.head_object(Bucket=bucket, Key="k")["Metadata"]["mine"] == "stays"
 
 
 def test_restic(site, run, tree):

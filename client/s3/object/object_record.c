@@ -233,15 +233,13 @@ void object_record_unpack(struct arena *arena, const struct gfs_inode_attr *attr
                           struct version_id *ret_id)
 {
     Gfs__S3ObjectRecord *msg = unpack(arena, &gfs__s3_object_record__descriptor, record, len_bytes);
-    if (msg != NULL && msg->is_being_replaced) { /* its ETag and id belong to the archived copy */
-        object_record_outdate(msg, msg->changed_ns);
-    }
     const struct object_file file = file_of(attr);
     *ret_meta = (struct object_meta){0};
     if (msg != NULL) {
+        if (!object_is_recorded(msg, &file)) {
+            object_record_outdate(msg, msg->changed_ns);
+        }
         take_fields(msg, ret_meta);
-    }
-    if (msg != NULL && object_is_recorded(msg, &file)) {
         take_contents(msg, ret_meta);
     }
     ret_meta->sse.on_disks = attr->is_encrypted;
