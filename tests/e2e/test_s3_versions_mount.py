@@ -262,6 +262,17 @@ def test_a_folder_stays_when_a_mount_removes_its_last_object(box, script):
     box.shell("rm -r d")
 
 
+@pytest.mark.parametrize("listed", ["d", ".s3/versions/d"])
+@pytest.mark.parametrize("script", ["rm d/k", "mv d/k d/other", "ln d/k link; USE; rm d/k"])
+def test_a_removal_leaves_a_marker_although_the_mount_caches_names(box, listed, script):
+    box.put("d/k", b"old")
+    box.put("d/k", b"new")
+    # The master grants no name lease for 2 s after a recall.
+    use = f"for i in $(seq 50); do ls {listed}; test -e {listed}/missing; sleep 0.05; done"
+    box.shell(script.replace("USE", use) if "USE" in script else f"{use}; {script}")
+    assert box.bodies("d/k") == [None, b"new", b"old"]
+
+
 def test_an_overwrite_shows_only_when_it_is_committed(box):
     old = bytes(4 << 20)
     version = box.put("k", old)

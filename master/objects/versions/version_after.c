@@ -30,7 +30,7 @@ static void add_marker(struct service *service, const struct versions_after *aft
     change.keeps_directory = true; /* the file was removed by its name, not by its key */
     struct ns_version_plan plan;
     if (ns_plan_missing_marker(change.ns, change.object, change.now_ms, &plan) == GFS_OK &&
-        service_version_prepare(service, change.object, &plan) == GFS_OK) {
+        plan.count > 0 && version_prepare_name(service, change.object, &plan.id) == GFS_OK) {
         enum gfs_err ignored = ns_plan_apply(&change, &plan);
         (void)ignored;
         service_save(service);

@@ -62,19 +62,23 @@ static enum gfs_err leave(struct guard *guard, const struct ns_resolved *at, con
     return GFS_OK;
 }
 
-static void watch_key(struct guard *guard, const struct ns_resolved *at)
+/* The key gets a delete marker after the request, when it is too late to wait for leases. */
+static enum gfs_err watch_key(struct guard *guard, const struct ns_resolved *at)
 {
     struct versions_after *after = guard->after;
     struct ns_version version;
     if (!ns_version_at(guard->request->ns, at, &after->left, &version) || !version.is_current) {
         after->left.bucket = NULL;
-        return;
+        return GFS_OK;
     }
     struct inode_attr attr;
     ns_attr(guard->request->ns, version.file, &attr);
     after->applies = true;
     after->uid = attr.uid;
     after->gid = attr.gid;
+    enum gfs_err err = version_prepare_name(guard->service, &after->left, &version.id);
+    service_save(guard->service);
+    return err;
 }
 
 /* The id belongs to the inode, so a new one would end the versions that it is under other keys. */
@@ -135,11 +139,8 @@ static enum gfs_err guard_remove(struct guard *guard)
         return GFS_ERR_PERM;
     }
     enum gfs_err err = guard_need_archive(guard, at->inode);
-    if (err != GFS_OK) {
-        return err;
-    }
-    watch_key(guard, at);
-    return leave(guard, at, NULL);
+    err = err == GFS_OK ? watch_key(guard, at) : err;
+    return err == GFS_OK ? leave(guard, at, NULL) : err;
 }
 
 /* Whether it is .s3 of a versioned bucket, or a directory of its archive that is not empty. */
@@ -175,11 +176,8 @@ static enum gfs_err guard_rename(struct guard *guard)
     if (err == GFS_OK) {
         err = guard_need_archive(guard, from->inode);
     }
-    if (err != GFS_OK) {
-        return err;
-    }
-    watch_key(guard, from);
-    err = leave(guard, from, to->dir);
+    err = err == GFS_OK ? watch_key(guard, from) : err;
+    err = err == GFS_OK ? leave(guard, from, to->dir) : err;
     if (err == GFS_OK) {
         err = leave(guard, to, exchanges ? from->dir : NULL);
     }
