@@ -1,5 +1,7 @@
 """All keys of a file with hard links share one version id, and none of them may lose it."""
 
+import os
+
 import pytest
 
 from gateways import error_of
@@ -42,3 +44,35 @@ def test_an_undone_upload_leaves_other_keys_their_ids(box):  # noqa: F811
     box.undo("c")
     set_hold(box, "", "off")
     assert set(before) <= set(box.history("b"))
+
+
+@pytest.mark.parametrize("by_id", [False, True])
+@pytest.mark.parametrize("script", ["rm k", "printf next >k", None])
+def test_tags_and_acl_reach_both_files_of_a_version(site, box, by_id, script):  # noqa: F811
+    version = box.put("k", b"secret", ACL="public-read", Tagging="expires=soon")
+    box.shell("ln k link && rm link")  # leaves a copy of k in the archive
+    key = {"Bucket": box.name, "Key": "k"}
+    named = {**key, "VersionId": version}
+    box.s3.put_object_acl(ACL="private", **(named if by_id else key))
+    box.s3.delete_object_tagging(**(named if by_id else key))
+
+    def check(at, query):
+        assert site.gateway.send(None, "GET", f"/{box.name}/k{query}")[0] == 403
+        assert box.s3.get_object_tagging(**at)["TagSet"] == []
+
+    check(key, "")
+    check(named, f"?versionId={version}")
+    box.shell(script) if script else box.put("k", b"next")
+    check(named, f"?versionId={version}")
+    assert box.history("k")[1:] == [(version, b"secret")]
+
+
+def test_permissions_reach_both_files_of_a_version(box):  # noqa: F811
+    version = box.put("k", b"secret")
+    box.shell("ln k link")
+    box.cluster.ok("setfacl", "u:1234:r", f"{box.top}/k")
+    box.shell("chmod 640 link && chgrp 4321 link")
+    paths = f"{box.dir}/k", f"{box.dir}/.s3/versions/k\x01\x01{version}"
+    current, copy = ((os.stat(path).st_mode, os.stat(path).st_gid,
+                      os.getxattr(path, "system.posix_acl_access")) for path in paths)
+    assert current == copy

@@ -63,6 +63,10 @@ enum s3_err object_stat(struct request *request, const char *version,
                         struct object **ret_object) GFS_MUST_CHECK;
 enum s3_err object_open(struct request *request, const char *version,
                         struct object **ret_object) GFS_MUST_CHECK;
+/* For new tags or a new ACL. Of a current version with an archived copy it returns the file at the
+ * key, from which the master updates the copy. */
+enum s3_err object_stat_to_change(struct request *request,
+                                  struct object **ret_object) GFS_MUST_CHECK;
 /* Opens what x-amz-copy-source names, and checks the x-amz-copy-source-if-* headers. Adds
  * x-amz-copy-source-version-id to the response. */
 enum s3_err object_open_copy_source(struct request *request,

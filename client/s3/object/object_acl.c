@@ -3,20 +3,18 @@
 #include "client/s3/request/s3_request.h"
 #include "object.h"
 
-static enum s3_err load(struct request *request, struct object **ret_object,
+static enum s3_err load(struct request *request, const struct object *object,
                         struct s3_acl **ret_acl)
 {
-    enum s3_err err = object_stat(request, request_query(request, "versionId"), ret_object);
-    return err == S3_OK ? file_acl_load(request, request->bucket, &(*ret_object)->attr,
-                                        S3_ERR_NO_SUCH_KEY, ret_acl)
-                        : err;
+    return file_acl_load(request, request->bucket, &object->attr, S3_ERR_NO_SUCH_KEY, ret_acl);
 }
 
 static enum s3_err get_object_acl(struct request *request)
 {
     struct object *object = NULL;
     struct s3_acl *acl = NULL;
-    enum s3_err err = load(request, &object, &acl);
+    enum s3_err err = object_stat(request, request_query(request, "versionId"), &object);
+    err = err == S3_OK ? load(request, object, &acl) : err;
     if (err == S3_OK) {
         object_send_version(request, object, "x-amz-version-id");
         acl_request_respond(request, acl);
@@ -31,7 +29,8 @@ static enum s3_err put_object_acl(struct request *request)
     struct object *object = NULL;
     struct s3_acl *current = NULL;
     struct s3_acl *acl = NULL;
-    enum s3_err err = load(request, &object, &current);
+    enum s3_err err = object_stat_to_change(request, &object);
+    err = err == S3_OK ? load(request, object, &current) : err;
     if (err == S3_OK) {
         err = acl_request_parse(request, current, &acl);
     }

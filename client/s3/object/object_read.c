@@ -192,6 +192,25 @@ enum s3_err object_open(struct request *request, const char *version, struct obj
     return find_target(request, version, true, ret_object);
 }
 
+enum s3_err object_stat_to_change(struct request *request, struct object **ret_object)
+{
+    const char *version = request_query(request, "versionId");
+    struct object *found = NULL;
+    enum s3_err err = object_stat(request, version, &found);
+    if (err != S3_OK) {
+        return err;
+    }
+    struct object *current = request_alloc(request, sizeof(*current));
+    *current = *found;
+    bool is_current = version != NULL &&
+                      load(request, found->bucket->inode, found->key, false, current) == GFS_OK &&
+                      current->attr.uid == found->attr.uid &&
+                      strcmp(current->meta.version, found->meta.version) == 0 &&
+                      strcmp(current->meta.etag, found->meta.etag) == 0;
+    *ret_object = is_current ? current : found;
+    return S3_OK;
+}
+
 void object_send_version(struct request *request, const struct object *object, const char *header)
 {
     if (object->bucket->versioning != BUCKET_UNVERSIONED) {

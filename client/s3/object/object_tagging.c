@@ -28,7 +28,7 @@ static enum s3_err get_tagging(struct request *request)
 static enum s3_err set_tags(struct request *request, const struct fields *tags)
 {
     struct object *object;
-    enum s3_err err = object_stat(request, request_query(request, "versionId"), &object);
+    enum s3_err err = object_stat_to_change(request, &object);
     if (err != S3_OK) {
         return err;
     }

@@ -50,6 +50,24 @@ static void restore_id(struct service *service, const struct versions_after *aft
     }
 }
 
+static void update_twins(struct service *service, const struct versions_after *after)
+{
+    struct namespace *ns = service_ns(service);
+    struct inode *file = NULL;
+    struct inode *twin = NULL;
+    struct ns_object object;
+    enum gfs_err err = ns_inode(ns, after->twinned.inode, &file);
+    if (err != GFS_OK || ns_change(ns, file) == after->twinned.change) {
+        return;
+    }
+    for (uint32_t at = 0;
+         err == GFS_OK && (twin = ns_version_next_twin(ns, file, &at, &object)) != NULL;) {
+        const struct ns_version_change change = version_change_of(service, &object);
+        err = ns_version_update_twin(&change, file, twin);
+        service_save(service);
+    }
+}
+
 void service_versions_end(struct service *service, const struct request *request,
                           const struct versions_after *after)
 {
@@ -64,6 +82,9 @@ void service_versions_end(struct service *service, const struct request *request
     }
     for (size_t i = 0; i < REQUEST_PATHS_MAX && after->moved[i].inode != 0; i++) {
         order_arrival(service, after->moved[i].inode, after->moved[i].change, after->renames);
+    }
+    if (after->twinned.inode != 0) {
+        update_twins(service, after);
     }
     struct inode *file = NULL;
     if (after->creates && request->result.inode != 0 &&

@@ -228,7 +228,7 @@ static bool sets_same_mtime(const struct request_change *change, const struct in
            time.extra_ns == attr->mtime_extra_ns;
 }
 
-enum gfs_err guard_setattr(struct guard *guard)
+static enum gfs_err guard_setattr(struct guard *guard)
 {
     const struct request_change *change = &guard->request->change;
     bool commits = change->write == REQUEST_COMMITS;
@@ -249,7 +249,7 @@ enum gfs_err guard_setattr(struct guard *guard)
 }
 
 /* New tags leave the version as it is. The handler refuses a user who may not write. */
-enum gfs_err guard_setxattr(struct guard *guard)
+static enum gfs_err guard_setxattr(struct guard *guard)
 {
     const struct request *request = guard->request;
     const Gfs__Xattr *xattr = request->change.xattr;
@@ -284,4 +284,42 @@ enum gfs_err guard_setxattr(struct guard *guard)
     guard->after->relabeled = inode_id(file);
     guard->after->identity = before;
     return GFS_OK;
+}
+
+/* Anybody can give a file an id, so it has no say over another owner's copy. */
+static enum gfs_err watch_twins(struct guard *guard, struct inode *file)
+{
+    const struct namespace *ns = guard->request->ns;
+    struct ns_object object;
+    struct inode_attr attr, twin_attr;
+    const struct inode *twin = NULL;
+    bool has_twin = false;
+    ns_attr(ns, file, &attr);
+    for (uint32_t at = 0; (twin = ns_version_next_twin(ns, file, &at, &object)) != NULL;) {
+        ns_attr(ns, twin, &twin_attr);
+        if (twin_attr.uid != attr.uid) {
+            return GFS_OK;
+        }
+        enum gfs_err err = service_before_change(guard->service, twin);
+        service_save(guard->service);
+        if (err != GFS_OK) {
+            return err;
+        }
+        has_twin = true;
+    }
+    if (has_twin) {
+        guard->after->applies = true;
+        guard->after->twinned.inode = inode_id(file);
+        guard->after->twinned.change = ns_change(ns, file);
+    }
+    return GFS_OK;
+}
+
+enum gfs_err guard_attributes(struct guard *guard)
+{
+    const struct request *request = guard->request;
+    struct inode *file = request->paths[0].at.inode;
+    enum gfs_err err = request->change.xattr != NULL ? guard_setxattr(guard) : guard_setattr(guard);
+    bool is_file = file != NULL && ns_file_format(file) == NS_FORMAT_REGULAR;
+    return err == GFS_OK && is_file && guard->unkept == NULL ? watch_twins(guard, file) : err;
 }

@@ -1,5 +1,6 @@
 /* Keeps the version that a change by other means would destroy. See version_plan.h. */
 #include <assert.h>
+#include <string.h>
 
 #include "master/fs/inodes/inodes.h"
 #include "master/fs/inodes/internal.h"
@@ -231,7 +232,7 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
     identity.id = version->id;
     enum gfs_err err = ns_identity_fix(ns, file, &identity, change->now_ms, change->changes);
     if (err == GFS_OK && version->is_current) {
-        err = ns_version_restrict(change, file);
+        err = ns_version_restrict(change, file, file);
     }
     struct ns_version_name name;
     if (err == GFS_OK) {
@@ -252,4 +253,59 @@ enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
         change->entered(change->arg, &name.at);
     }
     return err;
+}
+
+struct inode *ns_version_next_twin(const struct namespace *ns, struct inode *file,
+                                   uint32_t *inout_at, struct ns_object *ret_object)
+{
+    struct ns_version version, twin;
+    while (ns_next_version(ns, file, inout_at, ret_object, &version)) {
+        if (version.is_current && !ns_identify(ns, file).is_being_replaced &&
+            ns_version_find_archived(ns, ret_object, version.id, &twin) == GFS_OK &&
+            twin.file != NULL && twin.file != file &&
+            version_id_compare(twin.id, version.id) == 0) {
+            return twin.file;
+        }
+    }
+    return NULL;
+}
+
+static enum gfs_err copy_xattr(struct ns_draft *draft, const struct inode *from, const char *name)
+{
+    uint8_t buffer[NS_RARE_BUFFER_BYTES];
+    struct ns_xattr_edit edit = {.name = {(const uint8_t *)name, strlen(name)}};
+    enum gfs_err err =
+        ns_xattr_get(draft->ns, &(struct ns_user){0}, from, edit.name, buffer, &edit.value);
+    edit.remove = err == GFS_ERR_NO_ATTR;
+    if (err == GFS_OK || edit.remove) {
+        err = ns_draft_xattr(draft, &edit);
+    }
+    return err == GFS_ERR_NO_ATTR ? GFS_OK : err;
+}
+
+enum gfs_err ns_version_update_twin(const struct ns_version_change *change,
+                                    const struct inode *file, struct inode *twin)
+{
+    static const char *const names[] = {OBJECT_RECORD_XATTR, BUCKET_ACL_XATTR,
+                                        "system.posix_acl_access"};
+    struct namespace *ns = change->ns;
+    const struct object_identity identity = ns_identify(ns, twin);
+    const struct ns_setattr_args owner = {.set_uid = true,
+                                          .set_gid = true,
+                                          .uid = inode_owner(ns, file)->uid,
+                                          .gid = inode_owner(ns, file)->gid};
+    struct ns_draft draft;
+    enum gfs_err err = GFS_OK;
+    ns_draft_init(&draft, ns, twin, &owner);
+    for (size_t i = 0; err == GFS_OK && i < sizeof(names) / sizeof(names[0]); i++) {
+        err = copy_xattr(&draft, file, names[i]);
+    }
+    if (err == GFS_OK) {
+        err = ns_setattr(ns, twin, &draft.args, change->now_ms, change->changes);
+    }
+    ns_draft_release(&draft);
+    if (err == GFS_OK) {
+        err = ns_identity_fix(ns, twin, &identity, change->now_ms, change->changes);
+    }
+    return err == GFS_OK ? ns_version_restrict(change, file, twin) : err;
 }

@@ -443,7 +443,7 @@ static enum gfs_err inspect(struct guard *guard)
         return ns_is_key(&request->paths[0].address) ? GFS_OK : guard_remove(guard);
     }
     if (effect == REQUEST_CHANGES_INODE) {
-        return change->xattr != NULL ? guard_setxattr(guard) : guard_setattr(guard);
+        return guard_attributes(guard);
     }
     return guard_write(guard);
 }

@@ -196,10 +196,11 @@ static uint32_t reachable_mode(const struct namespace *ns, const struct ns_objec
     return mode;
 }
 
-enum gfs_err ns_version_restrict(const struct ns_version_change *change, struct inode *file)
+enum gfs_err ns_version_restrict(const struct ns_version_change *change, const struct inode *like,
+                                 struct inode *file)
 {
     const struct ns_setattr_args args = {.set_mode = true,
-                                         .mode = reachable_mode(change->ns, change->object, file)};
+                                         .mode = reachable_mode(change->ns, change->object, like)};
     return args.mode != file->mode
                ? ns_setattr(change->ns, file, &args, change->now_ms, change->changes)
                : GFS_OK;
@@ -224,7 +225,7 @@ static enum gfs_err move(const struct ns_version_change *change, struct version_
             ns_identity_fix(change->ns, from.at.inode, &identity, change->now_ms, change->changes);
     }
     if (err == GFS_OK && to_archive) {
-        err = ns_version_restrict(change, from.at.inode);
+        err = ns_version_restrict(change, from.at.inode, from.at.inode);
     }
     if (err == GFS_OK) {
         err = ns_rename(change->ns, &from.at, &to.at, to_archive && !from.at.inode->retained,

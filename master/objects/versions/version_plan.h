@@ -69,9 +69,9 @@ enum gfs_err ns_plan_apply(const struct ns_version_change *change,
 enum gfs_err ns_version_make_name(const struct ns_version_change *change,
                                   const struct version_id *id,
                                   struct ns_version_name *ret_name) GFS_MUST_CHECK;
-/* For the current version or its copy, before it enters the archive: takes away the permissions
- * that the directories of its key deny. */
-enum gfs_err ns_version_restrict(const struct ns_version_change *change,
+/* For the current version or its copy, before it enters the archive: gives it the mode of `like`,
+ * without the permissions that the directories of its key deny. */
+enum gfs_err ns_version_restrict(const struct ns_version_change *change, const struct inode *like,
                                  struct inode *file) GFS_MUST_CHECK;
 
 /* ---- version_copy.c: before a file is changed by other means ---- */
@@ -110,6 +110,14 @@ bool ns_version_would_lose_id(const struct namespace *ns, const struct ns_object
 enum gfs_err ns_version_add_copy(const struct ns_version_change *change,
                                  const struct ns_version *version,
                                  struct ns_snapshot *copy) GFS_MUST_CHECK;
+/* Iterates over the archived copies that are the same version as the file, which is current.
+ * *inout_at starts at 0. NULL: there are no more. */
+struct inode *ns_version_next_twin(const struct namespace *ns, struct inode *file,
+                                   uint32_t *inout_at, struct ns_object *ret_object);
+/* Gives such a copy the file's owner, permissions and tags. The changes must be journaled even on
+ * an error. */
+enum gfs_err ns_version_update_twin(const struct ns_version_change *change,
+                                    const struct inode *file, struct inode *twin) GFS_MUST_CHECK;
 struct ns_begin {
     bool drops_etag; /* even if the present version is not archived */
     bool is_lease;   /* the change shows only with a later commit */

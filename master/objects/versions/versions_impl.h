@@ -23,6 +23,10 @@ struct versions_after {
         uint64_t inode; /* 0: none */
         uint64_t change;
     } moved[REQUEST_PATHS_MAX];
+    struct {
+        uint64_t inode; /* 0: none */
+        uint64_t change;
+    } twinned;          /* a file whose archived copies get its new attributes */
     uint64_t relabeled; /* a file whose new record must not change its identity; 0: none */
     struct object_identity identity;
     /* The owner and the key of a file that may be leaving it; bucket is NULL if there is none. */
@@ -100,8 +104,7 @@ enum alteration {
 /* `file` may be NULL. */
 enum gfs_err guard_alter(struct guard *guard, struct inode *file,
                          enum alteration how) GFS_MUST_CHECK;
-enum gfs_err guard_setattr(struct guard *guard) GFS_MUST_CHECK;
-enum gfs_err guard_setxattr(struct guard *guard) GFS_MUST_CHECK;
+enum gfs_err guard_attributes(struct guard *guard) GFS_MUST_CHECK;
 /* Before an uploaded object is changed, replaced or removed: makes its bucket's archive if that is
  * gone. `file` may be NULL. */
 enum gfs_err guard_need_archive(struct guard *guard, const struct inode *file) GFS_MUST_CHECK;
