@@ -277,6 +277,28 @@ def test_one_prefix_of_a_versioned_bucket_keeps_its_newer_versions(site, s3, buc
         assert s3.get_object(Bucket=bucket, Key=key, VersionId=version)["Body"].read() == b"2"
 
 
+@pytest.mark.parametrize("change", [None, "rm -r TOP/a", "mv TOP/a/b TOP/a/c",
+                                    "mv TOP/a/b/old TOP/a/b/moved"])
+def test_newer_folders_of_a_prefix_keep_their_versions(site, s3, bucket, change):
+    top = f"/buckets/{bucket}"
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    s3.put_object(Bucket=bucket, Key="a/b/old", Body=b"1")
+    site.cluster.ok("snapshots", "create", top, "s")
+    if change:
+        site.cluster.ok(*change.replace("TOP", top).split())
+    for key in "a/c/new", "a/d/e/new":
+        s3.put_object(Bucket=bucket, Key=key, Body=b"2")
+
+    def versions():
+        return {(one["Key"], one["VersionId"], one["ETag"])
+                for one in s3.list_object_versions(Bucket=bucket)["Versions"]}
+
+    before = versions()
+    roll_back(site.cluster, f"{top}/a")
+    assert [one["Key"] for one in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["a/b/old"]
+    assert before <= versions()
+
+
 def test_a_file_in_a_versioned_bucket_keeps_its_derived_etag_and_version(site, s3, bucket):
     cluster, top = site.cluster, f"/buckets/{bucket}"
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})

@@ -60,6 +60,13 @@ static struct ns_resolved resolve(const struct step *step, const struct inode *d
     return at;
 }
 
+/* Such a directory is emptied first, so that its objects become earlier versions. */
+static bool holds_objects(const struct step *step)
+{
+    return !step->job->is_dry && ns_is_populated(step->present) &&
+           step_is_versioned_outside(step, step->present);
+}
+
 static enum gfs_err vacate(const struct step *step)
 {
     const struct restore *restore = &step->restore;
@@ -75,6 +82,9 @@ static enum gfs_err vacate(const struct step *step)
     }
     if (err != GFS_OK || step->job->is_dry) {
         return err;
+    }
+    if (holds_objects(step)) {
+        return GFS_ERR_NOT_EMPTY;
     }
     return ns_remove(step->ns, &at, false, true, step->job->bin(step->job->arg, &at, false),
                      restore->now_ms, restore->changes);
@@ -261,7 +271,8 @@ static enum gfs_err restore_name(struct step *step)
         restore_note_former(&step->restore, step->present);
         enum gfs_err err = vacate(step);
         if (err != GFS_OK) {
-            return step->restore.is_standby && enter_to_empty(step, err) ? GFS_OK : err;
+            bool may_empty = step->restore.is_standby || holds_objects(step);
+            return may_empty && enter_to_empty(step, err) ? GFS_OK : err;
         }
         frame->former = step->restore;
         step->present = NULL;

@@ -103,6 +103,13 @@ static bool would_open_link(const struct step *step, const struct inode *file)
            is_pinned(step, file);
 }
 
+/* Its objects must become earlier versions of their present keys, so a copy returns instead. */
+static bool is_bound_to_key(const struct step *step, const struct inode *inode)
+{
+    return !ns_has_lost_names(step->ns, inode) && !inode->has_links &&
+           step_is_versioned_outside(step, inode_parent(step->ns, inode));
+}
+
 /* Its newer data may be overwritten only if the snapshot from just before has it. */
 static bool may_return_file(const struct step *step, const struct inode *file)
 {
@@ -119,7 +126,7 @@ static bool may_return_file(const struct step *step, const struct inode *file)
     if (is_pinned(step, file)) {
         return is_same && step_had_links(step) && has_name(step, file, true);
     }
-    if (is_removed && !was_removed_here(step, file)) {
+    if ((is_removed && !was_removed_here(step, file)) || is_bound_to_key(step, file)) {
         return false;
     }
     bool is_kept =
@@ -179,7 +186,8 @@ static bool may_return_dir(const struct step *step, const struct inode *dir)
     }
     return dir == step->present ||
            (has_name(step, dir, true) && !restore_is_protected(&step->restore, dir) &&
-            step_pairing(step, dir) == ROLLBACK_UNPAIRED && !would_uncover(step, dir));
+            step_pairing(step, dir) == ROLLBACK_UNPAIRED && !would_uncover(step, dir) &&
+            !is_bound_to_key(step, dir));
 }
 
 enum gfs_err step_check_removal(const struct step *step, const struct inode *inode)
