@@ -16,8 +16,10 @@
 #include "version_id.h"
 
 #define BUCKET_VERSIONING_XATTR "system.s3.versioning"
-#define BUCKET_VERSIONS_DIR     "versions" /* in GFS_OBJECT_PRIVATE_DIR */
-#define BUCKET_UPLOADS_DIR      "uploads"  /* likewise */
+/* When versioning was last suspended after being enabled, in decimal milliseconds. */
+#define BUCKET_SUSPENDED_XATTR "system.s3.suspended"
+#define BUCKET_VERSIONS_DIR    "versions" /* in GFS_OBJECT_PRIVATE_DIR */
+#define BUCKET_UPLOADS_DIR     "uploads"  /* likewise */
 /* Marks the hidden directories of a bucket. Only these are ever opened up: a user who can write to
  * the bucket could otherwise rename a private directory of the owner into their place. */
 #define BUCKET_AREA_XATTR "system.s3.area"

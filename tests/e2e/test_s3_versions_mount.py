@@ -537,6 +537,17 @@ def test_a_suspended_bucket_keeps_only_versions_with_an_id(box):
     assert box.history("k")[1:] == [(version, b"kept")] and box.bodies("null") == [b"b"]
 
 
+@pytest.mark.parametrize("script", ["printf a >k", "rm k", "printf a >new && mv new k"])
+def test_suspending_spares_the_versions_that_a_mount_has_written(box, script):
+    box.shell("printf kept >k")
+    before = box.history("k")
+    set_versioning(box.s3, box.name, "Suspended")
+    box.shell(f"{script} && printf dropped >k")
+    set_versioning(box.s3, box.name, "Suspended")
+    box.shell("printf last >k")
+    assert [each for each in box.history("k")[1:] if each[1] is not None] == before
+
+
 @pytest.mark.parametrize("is_uploaded", [True, False])
 def test_an_edit_that_restores_the_mtime_changes_the_etag(plain, is_uploaded):
     checksum = base64.b64encode(hashlib.sha256(b"AAAA").digest()).decode()

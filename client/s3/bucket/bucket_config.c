@@ -1,6 +1,7 @@
 /* Also the operations for versioning and tags, and for the features that a bucket never has. */
 #include "bucket_config.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -196,6 +197,17 @@ static enum s3_err get_bucket_versioning(struct request *request)
 
 BUCKET_CONFIG_OPERATION(get_bucket_versioning, 0);
 
+/* Files from mounts always have an id, so only their time tells whether they are to be kept. The
+ * suspension counts from the response, which waits for the caches of other gateways. */
+static enum s3_err note_suspension(struct request *request)
+{
+    int64_t now_ms = 0;
+    enum gfs_err err = status_master_time(request->gateway->fs, &now_ms);
+    const char *text = request_printf(request, "%" PRId64, now_ms + BUCKET_CACHE_US / 1000);
+    return err == GFS_OK ? bucket_put_text(request, BUCKET_SUSPENSION, text)
+                         : request_gfs(request, err, S3_ERR_INTERNAL_ERROR);
+}
+
 static enum s3_err put_bucket_versioning(struct request *request)
 {
     const char *mfa = xml_child_text(request->xml, "MfaDelete");
@@ -224,6 +236,10 @@ static enum s3_err put_bucket_versioning(struct request *request)
     uint64_t archive = 0;
     if (err == S3_OK) {
         err = bucket_area(request, request->bucket, BUCKET_VERSIONS, true, &archive);
+    }
+    if (err == S3_OK && request->bucket->versioning == BUCKET_VERSIONED &&
+        strcmp(status, "Suspended") == 0) {
+        err = note_suspension(request);
     }
     if (err == S3_OK) {
         err = bucket_put_text(request, BUCKET_VERSIONING, status);

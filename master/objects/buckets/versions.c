@@ -1,6 +1,7 @@
 #include "versions.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "key_list.h"
@@ -127,6 +128,19 @@ enum gfs_err ns_object_init(const struct namespace *ns, struct inode *bucket, st
     ret_object->key[key.len_bytes] = '\0';
     char name[COMPOUND_KEY_BYTES];
     return compound_key_join(ret_object->key, any_id, name) ? GFS_OK : GFS_ERR_NAME_TOO_LONG;
+}
+
+bool ns_predates_suspension(const struct namespace *ns, const struct inode *bucket,
+                            struct version_id id)
+{
+    struct ns_bytes value;
+    char text[sizeof("18446744073709551615")] = "";
+    if (xattr_list_find(ns_rare(ns, bucket)->xattrs,
+                        (struct ns_bytes){TEXT(BUCKET_SUSPENDED_XATTR)}, &value) &&
+        value.len_bytes < sizeof(text)) {
+        memcpy(text, value.data, value.len_bytes);
+    }
+    return id.stamp / NS_NS_PER_MS < strtoull(text, NULL, 10);
 }
 
 /* ---- from a name to a version ---- */

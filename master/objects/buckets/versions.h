@@ -37,6 +37,9 @@ struct ns_version_name {
 /* NOT_DIR, BAD_PATH, NAME_TOO_LONG: the key leaves no room for a version id. */
 enum gfs_err ns_object_init(const struct namespace *ns, struct inode *bucket, struct ns_bytes key,
                             struct ns_object *ret_object) GFS_MUST_CHECK;
+/* Whether the version is older than the last suspension of versioning. */
+bool ns_predates_suspension(const struct namespace *ns, const struct inode *bucket,
+                            struct version_id id);
 /* The bucket with an archive whose objects may be in this directory; NULL: there is none. */
 struct inode *ns_versioned_bucket(const struct namespace *ns, const struct inode *dir);
 /* A bucket above the file that has versioning, but has lost its archive; NULL: there is none. */

@@ -56,11 +56,14 @@ static bool is_worth_keeping(const struct namespace *ns, const struct ns_object 
 {
     bool is_wanted = keep.rule == NS_KEEP_ALL || keep.rule == NS_KEEP_IDS ||
                      ns_identify(ns, current->file).is_recorded;
-    if (object->is_suspended) {
-        return !version_id_is_null(current->id) && is_wanted;
+    if (object->is_suspended && version_id_is_null(current->id)) {
+        return false;
     }
     if (is_wanted) {
         return true;
+    }
+    if (object->is_suspended && !ns_predates_suspension(ns, object->bucket, current->id)) {
+        return false;
     }
     return current->file->length_bytes > 0 && (keep.rule == NS_KEEP_DATA || newest->file != NULL);
 }
