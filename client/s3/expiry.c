@@ -121,6 +121,9 @@ static enum s3_err expire_version(struct scan *scan, const struct version_entry 
     item.key = scan->key;
     item.tags = &meta.tags;
     item.size_bytes = entry->size_bytes;
+    if (item.kind == LIFECYCLE_CURRENT) {
+        item.since_ms = object_meta_since_ms(&meta, &entry->attr);
+    }
     enum s3_err err = S3_OK;
     /* A delete marker may hide a protected object, but nothing may remove it. */
     bool adds_marker =
@@ -155,7 +158,7 @@ static enum s3_err examine_version(struct scan *scan, struct key_history *histor
         return S3_OK;
     }
     if (entry->is_latest) {
-        item = (struct lifecycle_item){.kind = LIFECYCLE_CURRENT, .since_ms = history->newer_ms};
+        item = (struct lifecycle_item){.kind = LIFECYCLE_CURRENT};
     }
     return expire_version(scan, entry, item);
 }

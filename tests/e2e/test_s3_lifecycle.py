@@ -214,6 +214,22 @@ def test_a_file_with_an_old_mtime_does_not_age_the_versions_before_it(site, s3, 
     assert versions(s3, bucket)[1:] == [newer, older]
 
 
+def test_a_file_with_an_old_mtime_ages_from_its_arrival(site, s3, bucket, tmp_path):
+    (tmp_path / "k").write_bytes(b"from 1970")
+    os.utime(tmp_path / "k", (1000, 1000))
+    site.cluster.ok("put", "-r", str(tmp_path), f"/buckets/{bucket}")
+    key = f"{tmp_path.name}/k"
+    set_rules(s3, bucket, rule(Expiration={"Days": 30}))
+    date = re.search('date="(.*?)"', s3.head_object(Bucket=bucket, Key=key)["Expiration"])[1]
+    assert email.utils.parsedate_to_datetime(date).timestamp() > time.time() + 29 * 86400
+    set_rules(s3, bucket, rule(Expiration={"Days": MANY}))
+    expire(site)
+    assert keys(s3, bucket) == [key]
+    set_rules(s3, bucket, rule(Expiration={"Days": 1}))
+    expire(site)
+    assert keys(s3, bucket) == []
+
+
 def test_rules_follow_a_bucket_but_spare_its_snapshots(site, s3):
     ok = site.cluster.ok
     names = "kept", "renamed", "undeleted", "moved-back", "copied-back", "cleared", "own-rules"

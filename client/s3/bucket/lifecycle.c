@@ -346,8 +346,8 @@ int64_t lifecycle_time_ms(int64_t time_s, uint32_t time_ns)
     return MIN(MAX(time_s, 0), LAST_DATE_S) * 1000 + time_ns / 1000000;
 }
 
-void lifecycle_send_expiration(struct request *request, const char *key,
-                               const struct gfs_inode_attr *attr, const struct fields *tags)
+void lifecycle_send_expiration(struct request *request, const char *key, uint64_t size_bytes,
+                               const struct fields *tags, int64_t since_ms)
 {
     struct lifecycle lifecycle;
     if (lifecycle_load(request, &lifecycle) != S3_OK) {
@@ -356,9 +356,8 @@ void lifecycle_send_expiration(struct request *request, const char *key,
     const struct lifecycle_item item = {.kind = LIFECYCLE_CURRENT,
                                         .key = key,
                                         .tags = tags,
-                                        .size_bytes = attr->size_bytes,
-                                        .since_ms =
-                                            lifecycle_time_ms(attr->mtime_s, attr->mtime_ns)};
+                                        .size_bytes = size_bytes,
+                                        .since_ms = since_ms};
     const struct lifecycle_rule *rule = NULL;
     int64_t expiry_s = lifecycle_expiry_ms(&lifecycle, &item, &rule) / 1000;
     if (rule != NULL && expiry_s <= LAST_DATE_S) {

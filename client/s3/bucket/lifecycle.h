@@ -58,7 +58,7 @@ int64_t lifecycle_expiry_ms(const struct lifecycle *lifecycle, const struct life
 int64_t lifecycle_time_ms(int64_t time_s, uint32_t time_ns);
 
 /* Adds x-amz-expiration to the response if a rule will expire this current version. */
-void lifecycle_send_expiration(struct request *request, const char *key,
-                               const struct gfs_inode_attr *attr, const struct fields *tags);
+void lifecycle_send_expiration(struct request *request, const char *key, uint64_t size_bytes,
+                               const struct fields *tags, int64_t since_ms);
 
 #endif

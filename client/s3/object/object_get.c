@@ -129,11 +129,10 @@ static void send_validators(struct request *request, const struct object *object
     object_send_version(request, object, "x-amz-version-id");
 }
 
-/* An upload without a type gets that of AWS. Only a file that was written by other means has a
- * dash in its ETag but no parts. */
+/* An upload without a type gets that of AWS. */
 static const char *default_type(const struct request *request, const struct object *object)
 {
-    bool is_upload = object->meta.part_count > 0 || strchr(object->meta.etag, '-') == NULL;
+    bool is_upload = object_meta_is_upload(&object->meta);
     const char *type =
         is_upload ? NULL : media_types_find(&request->gateway->media_types, object->key);
     return type != NULL ? type : "binary/octet-stream";
@@ -265,7 +264,9 @@ static enum s3_err get_object(struct request *request)
         response_stream(request, selection.range.len_bytes, download_read, download);
     }
     if (err == S3_OK && version == NULL) {
-        lifecycle_send_expiration(request, request->key, &object->attr, &object->meta.tags);
+        lifecycle_send_expiration(request, request->key, object->attr.size_bytes,
+                                  &object->meta.tags,
+                                  object_meta_since_ms(&object->meta, &object->attr));
     }
     return err;
 }

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/s3/bucket/s3_bucket.h"
 
@@ -139,6 +140,20 @@ enum s3_err object_meta_from_fields(struct request *request, const struct fields
         err = access_check_upload(request, IAM_PUT_OBJECT_TAGGING);
     }
     return err;
+}
+
+/* Only a derived ETag has a dash but no parts. */
+bool object_meta_is_upload(const struct object_meta *meta)
+{
+    return meta->part_count > 0 || strchr(meta->etag, '-') == NULL;
+}
+
+/* Programs such as rsync and tar give a new file an old mtime. */
+int64_t object_meta_since_ms(const struct object_meta *meta, const struct gfs_inode_attr *attr)
+{
+    int64_t written_ms = lifecycle_time_ms(attr->mtime_s, attr->mtime_ns);
+    int64_t changed_ms = lifecycle_time_ms(attr->ctime_s, attr->ctime_ns);
+    return object_meta_is_upload(meta) ? written_ms : MAX(written_ms, changed_ms);
 }
 
 const char *object_meta_checksum(struct request *request, const struct object_meta *meta)

@@ -42,6 +42,10 @@ enum s3_err object_meta_from_fields(struct request *request, const struct fields
 bool object_meta_keeps(const char *name);
 /* Spells the name of such a header as MinIO does: X-Amz-Meta-Name, but content-type. */
 void object_meta_capitalize(char *inout_name);
+/* False: its bytes were written by other means, or are a copy of such a file. */
+bool object_meta_is_upload(const struct object_meta *meta);
+/* The time from which lifecycle rules count the age of a current version. */
+int64_t object_meta_since_ms(const struct object_meta *meta, const struct gfs_inode_attr *attr);
 /* As S3 shows it: base64, and the number of parts if it is composite. */
 const char *object_meta_checksum(struct request *request, const struct object_meta *meta);
 const char *object_meta_checksum_scope(const struct object_meta *meta); /* its ChecksumType */

@@ -325,10 +325,10 @@ enum s3_err object_commit(struct object_writer *writer, struct object_meta *inou
         response_header(request, "x-amz-version-id", "%s", inout_meta->version);
     }
     if (err == S3_OK) {
-        struct gfs_inode_attr attr = writer->attr;
-        attr.size_bytes =
-            inout_meta->sse.by_customer ? inout_meta->sse.size_bytes : attr.size_bytes;
-        lifecycle_send_expiration(request, writer->versions.key, &attr, &inout_meta->tags);
+        uint64_t size_bytes =
+            inout_meta->sse.by_customer ? inout_meta->sse.size_bytes : writer->attr.size_bytes;
+        lifecycle_send_expiration(request, writer->versions.key, size_bytes, &inout_meta->tags,
+                                  object_meta_since_ms(inout_meta, &writer->attr));
         sse_send_headers(request, &inout_meta->sse);
     }
     return err;
