@@ -273,3 +273,18 @@ def test_concurrent_requests_on_two_gateways_lose_no_version(site, s3, versioned
     versions, markers, _ = listed(s3, versioned)
     assert sorted(each[1] for each in versions + markers) == kept
     assert [each[1] for each in versions + markers if each[2]] == kept[:1]  # newer ids sort first
+
+
+def test_undeleting_an_emptied_bucket_restores_the_newest_versions(site, s3, versioned):
+    for key, body in ("k", b"old"), ("k", b"new"), ("deleted", b"gone"):
+        s3.put_object(Bucket=versioned, Key=key, Body=body)
+    s3.delete_object(Bucket=versioned, Key="deleted")
+    before = versions_of(s3, versioned, "k")
+    newest_first = [{"Key": key, "VersionId": version} for key in ("deleted", "k")
+                    for version, _ in versions_of(s3, versioned, key)]
+    deleted = s3.delete_objects(Bucket=versioned, Delete={"Objects": newest_first})["Deleted"]
+    assert [one["VersionId"] for one in deleted] == [one["VersionId"] for one in newest_first]
+    s3.delete_bucket(Bucket=versioned)
+    site.cluster.ok("undelete", "-r", f"/buckets/{versioned}")
+    assert [one["Key"] for one in s3.list_objects_v2(Bucket=versioned)["Contents"]] == ["k"]
+    assert read(s3, versioned, "k") == b"new" and versions_of(s3, versioned, "k") == before

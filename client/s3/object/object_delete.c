@@ -1,5 +1,6 @@
 /* DeleteObject and DeleteObjects. */
 #include <pthread.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/s3/base/s3_base.h"
@@ -241,10 +242,37 @@ static enum s3_err admit(struct request *request, const struct deletion *deletio
     return err;
 }
 
+static int compare_ages(const void *a, const void *b)
+{
+    const struct deletion *left = *(struct deletion *const *)a;
+    const struct deletion *right = *(struct deletion *const *)b;
+    int order = strcmp(right->version, left->version); /* newer ids sort first, and "null" last */
+    return order != 0 ? order : (left > right) - (left < right);
+}
+
+/* Clients send a key's versions newest first. In that order each one would become current, and the
+ * oldest would be the one that the trash restores. */
+static struct deletion **oldest_first(struct request *request, struct deletion *deletions,
+                                      size_t count)
+{
+    struct deletion **order = request_alloc(request, count * sizeof(struct deletion *));
+    bool has_only_versions = true;
+    for (size_t i = 0; i < count; i++) {
+        order[i] = &deletions[i];
+        has_only_versions &= deletions[i].version != NULL;
+    }
+    if (has_only_versions) {
+        qsort(order, count, sizeof(struct deletion *), compare_ages);
+    }
+    return order;
+}
+
 static void delete_all(struct request *request, struct deletion *deletions, size_t count)
 {
     struct window window = {.lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER};
-    for (struct deletion *deletion = deletions; deletion < deletions + count; deletion++) {
+    struct deletion **order = oldest_first(request, deletions, count);
+    for (size_t i = 0; i < count; i++) {
+        struct deletion *deletion = order[i];
         deletion->err = request_parse_key(request, deletion->sent_key, &deletion->key);
         if (deletion->err == S3_OK) {
             deletion->err = admit(request, deletion, &window);
