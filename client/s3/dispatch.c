@@ -140,6 +140,13 @@ static bool route_health(struct request *request)
     return true;
 }
 
+/* Only the client tells these from requests for a bucket of that name. */
+static bool is_for_minio_admin(const struct request *request)
+{
+    return text_has_prefix(request->raw_path, "/minio/admin/") &&
+           strstr(fields_get_or(&request->headers, "user-agent", ""), "madmin-go/") != NULL;
+}
+
 void dispatch_begin(struct dispatch *dispatch, const char *uri)
 {
     struct request *request = &dispatch->request;
@@ -149,6 +156,9 @@ void dispatch_begin(struct dispatch *dispatch, const char *uri)
         dispatch->route = ROUTE_CONSOLE;
     } else if (err == S3_OK && route_health(request)) {
         dispatch->route = ROUTE_HEALTH;
+    } else if (err == S3_OK && is_for_minio_admin(request)) {
+        err = request_fail(request, S3_ERR_NOT_IMPLEMENTED,
+                           "MinIO's admin API is not implemented. Use gfsctl or the console.");
     } else if (err == S3_OK) {
         err = route_find(request, &dispatch->route);
     }

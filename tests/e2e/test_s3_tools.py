@@ -82,6 +82,29 @@ def test_a_listing_has_the_metadata_and_tags_that_the_key_may_read(site, s3, buc
     assert listed(None) == ["a=b%20c&d="]
 
 
+def test_a_request_for_minios_admin_api_is_no_upload(site, s3):
+    s3.create_bucket(Bucket="minio")
+    target = "/minio/admin/v3/set-user-status?accessKey=bob&status=disabled"
+    agent = {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
+    status, _, body = site.gateway.send(site.key, "PUT", target, headers=agent)
+    assert status == 501 and b"gfsctl" in body
+    assert "Contents" not in s3.list_objects_v2(Bucket="minio")
+    assert site.gateway.send(site.key, "PUT", target)[0] == 200
+
+
+def test_a_purge_is_refused_unless_a_deletion_does_the_same(site, s3, bucket):
+    def purge(key):
+        force = {"X-Minio-Force-Delete": "true"}
+        return site.gateway.send(site.key, "DELETE", f"/{bucket}/{key}", headers=force)[0]
+
+    for key in "dir/k", "dir.txt":
+        s3.put_object(Bucket=bucket, Key=key)
+    assert [purge(key) for key in ("dir", "dir/", "dir.txt", "missing")] == [501, 501, 204, 204]
+    set_versioning(s3, bucket, "Enabled")
+    assert purge("dir/k") == 501
+    assert [one["Key"] for one in s3.list_objects_v2(Bucket=bucket)["Contents"]] == ["dir/k"]
+
+
 def test_the_health_urls_follow_the_master(make_cluster, make_site):
     def statuses(method="GET", key=None):
         return [site.gateway.send(key, method, path)[0] for path in HEALTH]

@@ -148,6 +148,36 @@ enum s3_err object_delete(struct request *request, const char *key, const char *
     return delete_one(request, &deletion);
 }
 
+static void note_other_key(void *arg, const struct gfs_object_entry *entry)
+{
+    *(bool *)arg = true;
+}
+
+/* With this header, MinIO removes all versions of the key and everything below it. */
+static enum s3_err refuse_purge(struct request *request)
+{
+    const char *header = request_header(request, "x-minio-force-delete");
+    if (header == NULL || strcasecmp(header, "true") != 0) {
+        return S3_OK;
+    }
+    const char *key = request->key;
+    const struct gfs_object_query below = {
+        .struct_size = sizeof(below),
+        .prefix = request_printf(request, "%s%s", key, key[strlen(key) - 1] == '/' ? "" : "/"),
+        .after = key,
+        .limit = 1,
+    };
+    bool removes_more = request->bucket->versioning != BUCKET_UNVERSIONED;
+    bool has_more = false;
+    enum gfs_err err = gfs_list_objects(request->gateway->fs, request->bucket->inode, &below,
+                                        note_other_key, &removes_more, &has_more, &request->call);
+    if (removes_more) {
+        return request_fail(request, S3_ERR_NOT_IMPLEMENTED,
+                            "Purging is not implemented. Use mc rm --recursive --versions.");
+    }
+    return request_gfs(request, err, S3_ERR_NO_SUCH_BUCKET);
+}
+
 static enum s3_err delete_object(struct request *request)
 {
     struct deletion deletion = {
@@ -157,7 +187,8 @@ static enum s3_err delete_object(struct request *request)
         .if_time = request_header(request, "x-amz-if-match-last-modified-time"),
         .if_size = request_header(request, "x-amz-if-match-size"),
     };
-    enum s3_err err = delete_one(request, &deletion);
+    enum s3_err err = refuse_purge(request);
+    err = err == S3_OK ? delete_one(request, &deletion) : err;
     if (err != S3_OK) {
         return err;
     }
