@@ -288,3 +288,13 @@ def test_undeleting_an_emptied_bucket_restores_the_newest_versions(site, s3, ver
     site.cluster.ok("undelete", "-r", f"/buckets/{versioned}")
     assert [one["Key"] for one in s3.list_objects_v2(Bucket=versioned)["Contents"]] == ["k"]
     assert read(s3, versioned, "k") == b"new" and versions_of(s3, versioned, "k") == before
+
+
+def test_versions_are_listed_with_milliseconds(s3, versioned):
+    """rclone names a version after its time, and skips those with the same name."""
+    for _ in range(5):
+        s3.put_object(Bucket=versioned, Key="k")
+    times = [one["LastModified"] for one in s3.list_object_versions(Bucket=versioned)["Versions"]]
+    assert any(time.microsecond for time in times) and times == sorted(times, reverse=True)
+    assert s3.head_object(Bucket=versioned, Key="k")["LastModified"] == times[0].replace(
+        microsecond=0)

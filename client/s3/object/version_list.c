@@ -25,7 +25,7 @@ static void write_version(const struct listing *listing, const struct version_en
     xml_key(out, "Key", entry->key, listing->is_url_encoded);
     xml_text(out, "VersionId", entry->version);
     xml_bool(out, "IsLatest", entry->is_latest);
-    xml_date(out, "LastModified", entry->attr.mtime_s * 1000);
+    xml_date(out, "LastModified", entry->attr.mtime_s * 1000 + entry->attr.mtime_ns / 1000000);
     if (!entry->is_marker) {
         char etag[OBJECT_ETAG_BYTES + 2];
         snprintf(etag, sizeof(etag), "\"%s\"", entry->etag);
