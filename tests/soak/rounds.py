@@ -79,6 +79,7 @@ class Round:
                     "async": "async" in client.mount_options or "writeback" in client.mount_options,
                     "keys": cluster.keys, "gfsctl": str(cluster.today / "gfsctl"),
                     "homes": str(cluster.folder / "home"),
+                    "is_upgraded": cluster.bin == client.bin == cluster.today,
                     "is_0_4": cluster.is_0_4(client.bin), **more}
         self.spawn(client, "admin", sys.executable, HERE / "work.py", json.dumps(settings))
 

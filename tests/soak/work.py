@@ -142,6 +142,38 @@ class Files(Workload):
         self.saw("list", f"versions of {path}", list(values), begin)
 
 
+class Edits(Workload):
+    """Each machine links and edits its own upload on the mount. S3 must notice both."""
+
+    pause_s = 1
+
+    def step(self):
+        if not self.settings["is_upgraded"]:
+            return
+        path = f"/buckets/versioned/{self.round}/{self.name}"
+        local = self.mount.root + path
+        try:
+            self.s3.call("PUT", path, b"upload",
+                         headers={"x-amz-meta-md5chksum": "upload", "x-amz-tagging": "old=1"})
+        except FAILURES:
+            return
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(f"{local}.link")
+        os.link(local, f"{local}.link")
+        with contextlib.suppress(*FAILURES):
+            self.s3.call("DELETE", path, query="?tagging")
+            query = f"?tagging&versionId={self.s3.version}"
+            if b"<Tag>" in self.s3.call("GET", path, query=query)[1]:
+                self.wrong(1, f"a version of {path} still has the tags that were deleted")
+        with open(os.open(local, os.O_WRONLY), "wb", buffering=0) as file:
+            file.write(b"edited")
+            os.fsync(file.fileno())
+        with contextlib.suppress(*FAILURES):
+            headers, body = self.s3.call("GET", path)
+            if headers["x-amz-meta-md5chksum"] not in (None, body.decode()):
+                self.wrong(1, f"the edited {path} still has the digest of its upload")
+
+
 class Table(Workload):
     """Both machines overwrite the pages of one file in place."""
 
@@ -453,7 +485,7 @@ class Outsider(Workload):
             self.attempt(what, call)
 
 
-WORKLOADS = [Files, Table, Log, Links, Trees, Sqlite, Git, Limits, Outsider]
+WORKLOADS = [Files, Edits, Table, Log, Links, Trees, Sqlite, Git, Limits, Outsider]
 
 
 def become(user, settings):
