@@ -14,7 +14,7 @@ import pytest
 
 from authority import credentials
 from cluster import MIB, random_bytes
-from waiting import SLOW, wait_until
+from waiting import SLOW, pause, wait_until
 
 TIB = 1 << 40
 
@@ -357,3 +357,14 @@ def test_non_blocking_pipes_lose_nothing(cluster):
             wait_until(lambda: waiting_bytes(pipe) > 0, "output begins")
             assert pipe.read() == cluster.ok(*command).out
         assert process.wait(60 * SLOW) == 0
+
+
+def test_cat_prints_no_zeros_for_what_is_cut_off_meanwhile(cluster):
+    cluster.put_bytes(b"A" * 24 * MIB, "/f", "--chunk-size", "1M")
+    process = cluster.popen("cat", "/f", stdout=subprocess.PIPE)
+    printed = process.stdout.read(1)
+    cluster.ok("truncate", 12 * MIB + 100, "/f")
+    pause(1.1)  # for so long it may use the chunks' old locations
+    printed += process.stdout.read()
+    process.communicate(timeout=60 * SLOW)
+    assert set(printed) == set(b"A")

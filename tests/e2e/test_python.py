@@ -505,3 +505,12 @@ def test_numpy_takes_open_files(fs):
         assert numpy.array_equal(numpy.load(file), data)
     assert fs.read("/a.npy") == fs.read("/b.npy") == fs.open("/a.npy", "rb").read()
     assert b"".join(line for line in fs.open("/a.npy", "rb")) == fs.read("/a.npy")
+
+
+@pytest.mark.parametrize("read", [lambda file: file.read(MIB), lambda file: file.pread(MIB, 0),
+                                  lambda file: b"".join(file.pread_many([0, 5000], [1000, 1000]))])
+def test_what_another_client_cut_off_does_not_read_as_zeros(fs, read):
+    fs.write("/f", b"A" * 2 * MIB)
+    with fs.open_raw("/f") as file:
+        fs.truncate("/f", 100)
+        assert set(read(file)) == set(b"A")

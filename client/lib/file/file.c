@@ -195,12 +195,9 @@ static enum gfs_err pread_each(struct gfs_file *file, const struct gfs_range *ra
         return failure_set(GFS_ERR_NO_MEMORY, "read %s: out of memory", file->path);
     }
     enum gfs_err err = GFS_OK;
-    size_t got_bytes = 0;
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
-        err = unsynced_read(&file->cache->reader, file->cache->writer, &ranges[i], &lens_bytes[i]);
-        got_bytes += lens_bytes[i];
+        err = file_pread(file, NULL, &ranges[i], &lens_bytes[i]);
     }
-    err = file_end_read(file, err, got_bytes);
     if (err == GFS_OK) {
         memcpy(ret_lens_bytes, lens_bytes, count * sizeof(*lens_bytes));
     }
@@ -215,6 +212,7 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
     bool unsynced = false;
     uint64_t size_bytes = 0;
     uint64_t end = 0;
+    uint64_t overruns = reader_overruns(&file->cache->reader);
     enum gfs_err err = file_begin_read(file, &commits, &unsynced);
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
         err = check_range(file, ranges[i].offset, ranges[i].len_bytes);
@@ -230,6 +228,9 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
         err = reader_size_for(&file->cache->reader, end, &size_bytes);
     if (err == GFS_OK)
         err = read_many(&file->cache->reader, ranges, count, size_bytes);
+    if (err == GFS_OK && count > 0 && overruns != reader_overruns(&file->cache->reader)) {
+        return pread_each(file, ranges, count, ret_lens_bytes);
+    }
     size_t got_bytes = 0;
     for (size_t i = 0; i < count && err == GFS_OK; i++) {
         got_bytes += read_many_bytes(&ranges[i], size_bytes);
@@ -240,15 +241,16 @@ enum gfs_err gfs_pread_many(struct gfs_file *file, const struct gfs_range *range
     return err;
 }
 
-/* Drops what was read ahead if the file has been written or invalidated since. *ret_may: this read
- * may use read-ahead, which may be older than the call. REQUIRES: ahead_lock, or the position_lock
- * of a file that does not share its cache. */
+/* Drops what was read ahead if the file has been written, truncated or invalidated since. *ret_may:
+ * this read may use read-ahead, which may be older than the call. REQUIRES: ahead_lock, or the
+ * position_lock of a file that does not share its cache. */
 static enum gfs_err file_check_ahead(struct gfs_file *file, bool *ret_may)
 {
     struct file_cache *cache = file->cache;
     uint64_t generation;
     bool unsynced;
     enum gfs_err err = file_begin_read(file, &generation, &unsynced);
+    generation += reader_overruns(&cache->reader);
     if (file->shares_cache) {
         generation += reader_invalidations(&cache->reader);
     }
@@ -267,10 +269,12 @@ enum gfs_err gfs_read(struct gfs_file *file, void *buf, size_t len_bytes, size_t
     pthread_mutex_lock(&file->position_lock);
     enum gfs_err err = check_range(file, file->position, len_bytes);
     pthread_mutex_lock(&file->cache->ahead_lock);
+    uint64_t overruns = reader_overruns(&file->cache->reader);
     if (err == GFS_OK)
         err = file_check_ahead(file, &may_read_ahead);
     if (err == GFS_OK && may_read_ahead) {
         err = readahead_read(&file->cache->ahead, file->position, buf, len_bytes, &got_bytes);
+        may_read_ahead = overruns == reader_overruns(&file->cache->reader); /* see pread_stored */
     }
     pthread_mutex_unlock(&file->cache->ahead_lock);
     if (may_read_ahead) {
@@ -307,21 +311,27 @@ enum gfs_err gfs_read_borrow(struct gfs_file *file, uint64_t max_bytes, const vo
 {
     bool may_read_ahead = false;
     pthread_mutex_lock(&file->position_lock);
+    uint64_t overruns = reader_overruns(&file->cache->reader);
     enum gfs_err err = check_range(file, file->position, 0);
     /* A shared buffer cannot be lent: another file's read would take it back. */
     if (err == GFS_OK && !file->shares_cache) {
         err = file_check_ahead(file, &may_read_ahead);
     }
-    if (err == GFS_OK && !may_read_ahead) {
-        err = borrow_now(file, max_bytes, ret_data, ret_len_bytes);
+    const void *data = NULL;
+    size_t len_bytes = 0;
+    if (err == GFS_OK && may_read_ahead) {
+        err = readahead_borrow(&file->cache->ahead, file->position, max_bytes, &data, &len_bytes);
+        may_read_ahead = overruns == reader_overruns(&file->cache->reader); /* see pread_stored */
+    }
+    if (err == GFS_OK && may_read_ahead) {
+        meter_call(file->fs->meter, file->context, TENANT_READ_BYTES, len_bytes);
     } else if (err == GFS_OK) {
-        err = readahead_borrow(&file->cache->ahead, file->position, max_bytes, ret_data,
-                               ret_len_bytes);
-        meter_call(file->fs->meter, file->context, TENANT_READ_BYTES,
-                   err == GFS_OK ? *ret_len_bytes : 0);
+        err = borrow_now(file, max_bytes, &data, &len_bytes);
     }
     if (err == GFS_OK) {
-        file->position += *ret_len_bytes;
+        file->position += len_bytes;
+        *ret_data = data;
+        *ret_len_bytes = len_bytes;
     }
     pthread_mutex_unlock(&file->position_lock);
     return err;
