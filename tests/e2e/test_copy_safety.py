@@ -360,11 +360,13 @@ def test_non_blocking_pipes_lose_nothing(cluster):
 
 
 def test_cat_prints_no_zeros_for_what_is_cut_off_meanwhile(cluster):
-    cluster.put_bytes(b"A" * 24 * MIB, "/f", "--chunk-size", "1M")
-    process = cluster.popen("cat", "/f", stdout=subprocess.PIPE)
-    printed = process.stdout.read(1)
-    cluster.ok("truncate", 12 * MIB + 100, "/f")
+    """One of the new ends lies just beyond what cat has read ahead."""
+    cluster.put_bytes(b"A" * 12 * MIB, "/f", "--chunk-size", "1M")
+    processes = []
+    for end in range(1, 11):
+        cluster.ok("snapshot", "/f", f"/{end}")
+        processes.append(cluster.popen("cat", f"/{end}", stdout=subprocess.PIPE))
+        assert processes[-1].stdout.read(1) == b"A"
+        cluster.ok("truncate", end * MIB + 100, f"/{end}")
     pause(1.1)  # for so long it may use the chunks' old locations
-    printed += process.stdout.read()
-    process.communicate(timeout=60 * SLOW)
-    assert set(printed) == set(b"A")
+    assert not any(b"\0" in process.communicate(timeout=60 * SLOW)[0] for process in processes)
