@@ -466,7 +466,8 @@ GFS_API size_t gfs_record_max(const struct gfs_file *file);
  * Reads the record at *offset, or the next one after padding, into a buffer of the library that is
  * valid until the file's next gfs_read_record; *offset moves past it. At the end of the file
  * *ret_record is NULL. BAD_RECORD: bytes that are neither record nor padding: the file was not
- * (only) appended to, or *offset is not where a record begins. Only one thread at a time per file.
+ * (only) appended to, or *offset is not where a record begins. *offset then moves to the next
+ * record, or to the end of the chunk, and reading can go on. Only one thread at a time per file.
  */
 GFS_API enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset,
                                      const void **ret_record, size_t *ret_len_bytes) GFS_MUST_CHECK;

@@ -43,7 +43,7 @@ class UnreachableError(GfsError, ConnectionRefusedError):
 
 
 class BadRecordError(GfsError, ValueError):
-    pass
+    end: int = 0  # the offset from which reading can go on
 
 
 class WouldBlockError(GfsError, BlockingIOError):

@@ -13,7 +13,7 @@ from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_
 from ._checks import Structure, in_range
 from ._library import lib
 from ._struct import take
-from .errors import TimedOutError
+from .errors import BadRecordError, TimedOutError
 from .values import Attr, OpenFlags, Record
 
 BUFFER_BYTES = 256 << 10
@@ -255,7 +255,11 @@ class RawFile(io.RawIOBase):
         self._need("read", OpenFlags.READ)
         at, data, size = c_uint64(in_range(offset, c_uint64, "offset")), c_void_p(), c_size_t()
         while True:
-            call(lib.gfs_read_record, self._handle, byref(at), byref(data), byref(size))
+            try:
+                call(lib.gfs_read_record, self._handle, byref(at), byref(data), byref(size))
+            except BadRecordError as error:
+                error.end = at.value
+                raise
             if data.value is not None:
                 yield Record(string_at(data.value, size.value), at.value)
             elif follow:

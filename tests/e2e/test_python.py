@@ -217,8 +217,11 @@ def test_records_and_those_to_come(fs):
     first = next(fs.records("/events"))
     assert [record.data for record in fs.records("/events", first.end)] == got[1:]
     fs.write("/plain", b"no records" * 10)
-    with pytest.raises(gfs.BadRecordError):
+    with fs.open_raw("/plain", gfs.OpenFlags.WRITE) as file:
+        file.append(b"later")
+    with pytest.raises(gfs.BadRecordError) as bad:
         list(fs.records("/plain"))
+    assert next(fs.records("/plain", bad.value.end)).data == b"later"
 
 
 def test_tail_tells_what_is_new(fs):

@@ -183,6 +183,27 @@ def test_bytes_that_are_no_records(cluster):
     assert "no record" in cluster.fails("tail", "--records", "-n", "1", "/f").err
 
 
+@pytest.mark.parametrize("size, other_size", [("1M", "64M"), ("2M", "1M")])
+def test_a_copy_with_another_chunk_size_has_all_records(cluster, size, other_size):
+    make_file(cluster, chunk_size=size)
+    lines = [b"%d " % i + b"x" * 200_000 for i in range(12)]
+    cluster.ok("append", "--lines", "/r", stdin=b"\n".join(lines))
+    cluster.put_bytes(cluster.get_bytes("/r"), "/copy", "--chunk-size", other_size)
+    assert sorted(payloads(cluster, "/copy")) == sorted(lines)
+
+
+def test_records_after_a_damaged_one_can_be_read(cluster):
+    make_file(cluster)
+    cluster.ok("append", "--lines", "/r", stdin=b"good\nGSRC and more\n")
+    cluster.ok("truncate", HEADER + 4 + HEADER + 6, "/r")
+    cluster.ok("append", "--lines", "/r", stdin=b"later\nlast\n")
+    failed = cluster.fails("cat", "--records", "/r")
+    assert failed.out == b"good\nlater\nlast\n" and f"offset {HEADER + 4}" in failed.err
+    assert cluster.ok("tail", "--records", "-n", "1", "/r").out == b"last\n"
+    cluster.put_bytes(bytes(100) + b"an image", "/zeros")
+    assert "offset 100" in cluster.fails("cat", "--records", "/zeros").err
+
+
 # ---- many at once -----------------------------------------------------------------------------
 def test_concurrent_producers_exactly_once(cluster):
     make_file(cluster)

@@ -159,20 +159,21 @@ enum ctl_exit sink_records(const struct ctl *ctl, struct gfs_file *file, uint64_
 {
     struct sink_lines lines = {.ctl = ctl, .buffer = ctl_alloc(SINK_BUFFER_BYTES)};
     enum ctl_exit result = CTL_OK;
-    enum gfs_err err = GFS_OK;
-    while (result == CTL_OK) {
-        const void *record;
-        size_t len;
-        err = gfs_read_record(file, offset, &record, &len);
-        if (err != GFS_OK || !record)
+    bool has_failed = false;
+    for (enum gfs_err before = GFS_OK; result == CTL_OK && !interrupt_pending();) {
+        const void *record = NULL;
+        size_t len = 0;
+        enum gfs_err err = gfs_read_record(file, offset, &record, &len);
+        result = record ? sink_line(&lines, record, len) : sink_flush(&lines);
+        if (result == CTL_OK && err != GFS_OK && err != before) { /* a long gap is reported once */
+            (void)ctl_fail_gfs(ctl, err, NULL);
+            has_failed = true;
+        }
+        if (!record && err != GFS_ERR_BAD_RECORD) {
             break;
-        result = sink_line(&lines, record, len);
+        }
+        before = err;
     }
-    /* Print the good records even if an error follows them. */
-    if (result == CTL_OK)
-        result = sink_flush(&lines);
-    if (result == CTL_OK && err != GFS_OK)
-        result = ctl_fail_gfs(ctl, err, NULL);
     free(lines.buffer);
-    return result;
+    return has_failed || interrupt_pending() ? CTL_FAILED : result;
 }

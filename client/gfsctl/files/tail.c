@@ -71,6 +71,10 @@ static enum gfs_err tail_count(struct tail *tail, uint64_t *offset, uint64_t end
         size_t len;
         uint64_t next = *offset;
         enum gfs_err err = gfs_read_record(tail->file, &next, &record, &len);
+        if (err == GFS_ERR_BAD_RECORD && count > 0) { /* reported if it is among those printed */
+            *offset = next;
+            continue;
+        }
         if (err != GFS_OK)
             return err;
         if (!record || next - len - GFS_RECORD_HEADER_BYTES >= end)

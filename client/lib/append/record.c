@@ -29,26 +29,20 @@ void record_encode(const struct record_header *header, uint8_t ret_bytes[GFS_REC
     le32_put(ret_bytes + AT_HEADER_CRC, header_crc(ret_bytes));
 }
 
-enum record_kind record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], uint64_t room_bytes,
-                               struct record_header *ret_header)
+bool record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], struct record_header *ret_header)
 {
-    static const uint8_t zeros[GFS_RECORD_HEADER_BYTES];
-    if (memcmp(bytes, zeros, sizeof(zeros)) == 0)
-        return RECORD_PADDING;
-    if (le32_get(bytes + AT_MAGIC) != GFS_RECORD_MAGIC ||
-        le32_get(bytes + AT_HEADER_CRC) != header_crc(bytes))
-        return RECORD_BAD;
     uint32_t length_bytes = le32_get(bytes + AT_LENGTH);
-    if (length_bytes > GFS_RECORD_MAX_BYTES || room_bytes < GFS_RECORD_HEADER_BYTES ||
-        length_bytes > room_bytes - GFS_RECORD_HEADER_BYTES)
-        return RECORD_BAD;
+    if (le32_get(bytes + AT_MAGIC) != GFS_RECORD_MAGIC || length_bytes > GFS_RECORD_MAX_BYTES ||
+        le32_get(bytes + AT_HEADER_CRC) != header_crc(bytes)) {
+        return false;
+    }
     *ret_header = (struct record_header){
         .length_bytes = length_bytes,
         .crc = le32_get(bytes + AT_CRC),
         .producer = le64_get(bytes + AT_PRODUCER),
         .sequence = le64_get(bytes + AT_SEQUENCE),
     };
-    return RECORD_HERE;
+    return true;
 }
 
 size_t record_max(uint32_t chunk_size_bytes)

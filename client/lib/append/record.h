@@ -5,9 +5,9 @@
  *
  * Numbers are little-endian. Both CRCs are CRC-32C; the header's covers its other 28 bytes.
  *
- * A record never crosses a chunk's end: the space left there is padding, which is zeros, as is what
- * a seal adds. So at any place where a record may begin there is a header, or zeros to the end of
- * the chunk, or bytes that no append has written.
+ * An append never crosses a chunk's end: the space left there is padding, which is zeros, as is
+ * what a seal adds. A copy of the file may have another chunk size, so readers take any zeros
+ * between records for padding. The first byte of a header is not zero.
  */
 #ifndef CLIENT_RECORD_H
 #define CLIENT_RECORD_H
@@ -25,16 +25,9 @@ struct record_header {
     uint64_t sequence;
 };
 
-enum record_kind {
-    RECORD_HERE,
-    RECORD_PADDING, /* nothing more in this chunk */
-    RECORD_BAD,
-};
-
 void record_encode(const struct record_header *header, uint8_t ret_bytes[GFS_RECORD_HEADER_BYTES]);
-/* room_bytes: from the header's beginning to the end of the chunk. */
-enum record_kind record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], uint64_t room_bytes,
-                               struct record_header *ret_header);
+/* False: these bytes are no header. */
+bool record_decode(const uint8_t bytes[GFS_RECORD_HEADER_BYTES], struct record_header *ret_header);
 /* The largest payload in a file of such chunks. */
 size_t record_max(uint32_t chunk_size_bytes);
 

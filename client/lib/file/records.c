@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "client/lib/session/session.h"
 #include "common/base/base.h"
@@ -44,57 +45,103 @@ static const uint8_t *buffer_at(const struct gfs_file *file, uint64_t offset)
     return file->records.data + (offset - file->records.offset);
 }
 
-static enum gfs_err bad_record(const struct gfs_file *file, uint64_t offset)
+/* Moves *at, a zero in the buffer, over the zeros there, or over the hole that ends its chunk. */
+static enum gfs_err skip_zeros(struct gfs_file *file, uint64_t *at, size_t have)
 {
+    struct reader *reader = &file->cache->reader;
+    const uint8_t *bytes = buffer_at(file, *at);
+    if (have <= GFS_RECORD_HEADER_BYTES || memcmp(bytes, bytes + 1, have - 1) != 0) {
+        for (size_t i = 0; i < have && bytes[i] == 0; i++) {
+            ++*at;
+        }
+        return GFS_OK;
+    }
+    const struct read_piece piece =
+        read_plan_cut(*at, *at + 1, reader->chunk_size_bytes, GFS_BLOCK_SIZE_BYTES);
+    struct location *location = NULL;
+    enum gfs_err err = reader_locate(reader, &piece, &location);
+    if (err == GFS_OK) {
+        bool is_hole = location == NULL || reader_real_bytes(reader, &piece, location) == 0;
+        *at += is_hole ? reader->chunk_size_bytes - piece.chunk_offset : have;
+        location_unref(location);
+    }
+    return err;
+}
+
+/* Buffers the record at `at`. *ret_total_bytes: its size with the header; 0: none is there. */
+static enum gfs_err fetch_record(struct gfs_file *file, uint64_t at, size_t *ret_total_bytes)
+{
+    struct record_header header;
+    size_t have = 0;
+    *ret_total_bytes = 0;
+    enum gfs_err err = buffer_fill(file, at, GFS_RECORD_HEADER_BYTES, &have);
+    if (err != GFS_OK || have < GFS_RECORD_HEADER_BYTES ||
+        !record_decode(buffer_at(file, at), &header)) {
+        return err;
+    }
+    size_t total = GFS_RECORD_HEADER_BYTES + header.length_bytes;
+    err = buffer_fill(file, at, total, &have);
+    if (err == GFS_OK && have >= total &&
+        crc32c(0, buffer_at(file, at) + GFS_RECORD_HEADER_BYTES, header.length_bytes) ==
+            header.crc) {
+        *ret_total_bytes = total;
+    }
+    return err;
+}
+
+/* Fails for the bytes at `bad`, and sets *offset to the next record. The search ends with the
+ * chunk, so that a large file of plain bytes fails soon. */
+static enum gfs_err skip_bad(struct gfs_file *file, uint64_t bad, uint64_t *offset)
+{
+    uint32_t chunk_bytes = file->cache->reader.chunk_size_bytes;
+    uint64_t at = bad + 1, end = bad - bad % chunk_bytes + chunk_bytes;
+    while (at < end) {
+        size_t have = 0, total = 0;
+        enum gfs_err err = buffer_fill(file, at, 1, &have);
+        if (err != GFS_OK) {
+            return err;
+        }
+        have = MIN(have, end - at);
+        const uint8_t *found = memchr(buffer_at(file, at), GFS_RECORD_MAGIC & UINT8_MAX, have);
+        at += found != NULL ? (size_t)(found - buffer_at(file, at)) : have;
+        if (found != NULL && (err = fetch_record(file, at, &total)) != GFS_OK) {
+            return err;
+        }
+        if (have == 0 || total > 0) {
+            break;
+        }
+        at += found != NULL;
+    }
+    *offset = at;
     return failure_set(GFS_ERR_BAD_RECORD,
                        "read %s: no record at offset %" PRIu64
                        ": was the file written by other means than append?",
-                       file->path, offset);
+                       file->path, bad);
 }
 
 enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset, const void **ret_record,
                              size_t *ret_len_bytes)
 {
     uint64_t at = *offset;
-    uint32_t chunk_bytes = file->cache->reader.chunk_size_bytes;
-    for (;;) {
-        struct record_header header;
-        size_t have = 0;
-        uint64_t room = chunk_bytes - at % chunk_bytes;
-        if (room < GFS_RECORD_HEADER_BYTES) {
-            at += room;
-            continue;
-        }
-        enum gfs_err err = buffer_fill(file, at, GFS_RECORD_HEADER_BYTES, &have);
-        if (err != GFS_OK)
-            return err;
-        if (have == 0) {
-            *offset = at;
-            *ret_record = NULL;
-            *ret_len_bytes = 0;
-            return GFS_OK;
-        }
-        if (have < GFS_RECORD_HEADER_BYTES)
-            return bad_record(file, at);
-        enum record_kind kind = record_decode(buffer_at(file, at), room, &header);
-        if (kind == RECORD_BAD)
-            return bad_record(file, at);
-        if (kind == RECORD_PADDING) {
-            at += room;
-            continue;
-        }
-        size_t total = GFS_RECORD_HEADER_BYTES + header.length_bytes;
-        err = buffer_fill(file, at, total, &have);
-        if (err != GFS_OK)
-            return err;
-        const uint8_t *payload = buffer_at(file, at) + GFS_RECORD_HEADER_BYTES;
-        if (have < total || crc32c(0, payload, header.length_bytes) != header.crc)
-            return bad_record(file, at);
-        *offset = at + total;
-        *ret_record = payload;
-        *ret_len_bytes = header.length_bytes;
-        return GFS_OK;
+    size_t have = 0, total = 0;
+    enum gfs_err err = buffer_fill(file, at, 1, &have);
+    while (err == GFS_OK && have > 0 && *buffer_at(file, at) == 0) {
+        err = skip_zeros(file, &at, have);
+        err = err == GFS_OK ? buffer_fill(file, at, 1, &have) : err;
     }
+    if (err == GFS_OK && have > 0) {
+        err = fetch_record(file, at, &total);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
+    if (have > 0 && total == 0) {
+        return skip_bad(file, at, offset);
+    }
+    *offset = at + total;
+    *ret_record = total > 0 ? buffer_at(file, at) + GFS_RECORD_HEADER_BYTES : NULL;
+    *ret_len_bytes = total > 0 ? total - GFS_RECORD_HEADER_BYTES : 0;
+    return GFS_OK;
 }
 
 static enum gfs_err wait_take(void *arg, const ProtobufCMessage *msg)
