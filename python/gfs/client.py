@@ -16,7 +16,7 @@ from ._library import lib
 from ._struct import take, text
 from .admin import Admin
 from .errors import GfsError
-from .file import Buffered, RawFile, open_file
+from .file import Buffered, Follower, RawFile, open_file
 from .inodes import Inodes, umask
 from .locks import locked
 from .values import (AclEntry, Attr, Chunk, Entry, Identity, OpenFlags, Record, Right, Scrub, Server,
@@ -190,8 +190,9 @@ class Client(Admin, Inodes):
         """What is written behind `offset` (None: the present end), as it comes, without end."""
         with self.open_raw(path) as file:
             at = file.stat().size_bytes if offset is None else offset
+            follower = Follower(file, of_records=False)
             while True:
-                file.wait(at)
+                at = follower.wait(at)
                 data = file.pread(READ_BYTES, at)
                 at += len(data)
                 if data:

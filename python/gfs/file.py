@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import io
 import itertools
 import threading
@@ -13,11 +14,13 @@ from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_
 from ._checks import Structure, in_range
 from ._library import lib
 from ._struct import take
-from .errors import BadRecordError, TimedOutError
+from .errors import BadRecordError, GfsError, TimedOutError
 from .values import Attr, OpenFlags, Record
 
 BUFFER_BYTES = 256 << 10
 WAIT_MS = 10_000  # one question for news; there may be any number of them
+CUT_CHECK_MS = 5000
+RECORD_HEADER_BYTES = 32
 _MODES = {
     "r": OpenFlags.READ,
     "w": OpenFlags.WRITE | OpenFlags.CREATE | OpenFlags.TRUNCATE,
@@ -251,10 +254,13 @@ class RawFile(io.RawIOBase):
 
     def records(self, offset: int = 0, follow: bool = False) -> Iterator[Record]:
         """The records from `offset` on: 0, what `append` returned, or a record's `end`. With
-        `follow` it waits for more instead of ending."""
+        `follow` it waits for more instead of ending, and begins again if the file is emptied."""
         self._need("read", OpenFlags.READ)
         at, data, size = c_uint64(in_range(offset, c_uint64, "offset")), c_void_p(), c_size_t()
+        follower = Follower(self, of_records=True) if follow else None
         while True:
+            if follower and at.value >= follower.size:
+                at.value = follower.wait(at.value)
             try:
                 call(lib.gfs_read_record, self._handle, byref(at), byref(data), byref(size))
             except BadRecordError as error:
@@ -262,8 +268,8 @@ class RawFile(io.RawIOBase):
                 raise
             if data.value is not None:
                 yield Record(string_at(data.value, size.value), at.value)
-            elif follow:
-                self.wait(at.value)
+            elif follower:
+                at.value = follower.wait(at.value)
             else:
                 return
 
@@ -277,6 +283,32 @@ class RawFile(io.RawIOBase):
             except TimedOutError:
                 if timeout_ms is not None:
                     raise
+
+
+class Follower:
+    """Waits for a file to grow, and notices truncations as `gfsctl tail -f` does."""
+
+    def __init__(self, file: RawFile, of_records: bool):
+        self._file = file
+        self._of_records = of_records
+        self.size = file.stat().size_bytes
+        self._head = file.pread(RECORD_HEADER_BYTES, 0)  # no two logs begin alike
+
+    def wait(self, offset: int) -> int:
+        """Where there is more to read: at `offset`, unless the file was truncated."""
+        while True:
+            size, head = self.size, self._head
+            with contextlib.suppress(TimedOutError):
+                size = self._file.wait(offset, CUT_CHECK_MS)
+            with contextlib.suppress(GfsError):  # the servers may be away; the next wait tells of a removal
+                size = self._file.stat().size_bytes
+                head = self._file.pread(RECORD_HEADER_BYTES, 0)
+            is_new = head[:len(self._head)] != self._head[:len(head)] and head[0] != 0  # else a hole
+            if size < min(offset, self.size) or is_new and self._of_records:
+                offset = 0 if is_new else size
+            self.size, self._head = size, head
+            if size > offset:
+                return offset
 
 
 def _of_buffer(name: str) -> Callable:

@@ -224,6 +224,16 @@ def test_records_and_those_to_come(fs):
     assert next(fs.records("/plain", bad.value.end)).data == b"later"
 
 
+def test_a_log_that_is_emptied_is_followed_from_its_start(fs):
+    fs.append("/events", [b"old", b"old"])
+    records = fs.records("/events", follow=True)
+    assert [next(records).data for _ in range(2)] == [b"old", b"old"]
+    fs.truncate("/events", 0)
+    for data in (b"one", b"two", b"six"):
+        fs.append("/events", data)
+    assert next(records).data == b"one"
+
+
 def test_tail_tells_what_is_new(fs):
     fs.write("/log", b"old")
     news = fs.tail("/log", offset=1)

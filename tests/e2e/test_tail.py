@@ -169,6 +169,19 @@ def test_a_file_that_is_cut(cluster):
     follower.end()
 
 
+@pytest.mark.parametrize("count", [1, 7], ids=["shorter", "longer"])
+def test_a_log_that_is_emptied_is_followed_from_its_start(cluster, count):
+    cluster.ok("append", "--lines", "/r", stdin=b"old\n" * 5)
+    follower = Follower(cluster, "--records", "/r")
+    follower.wait_for(b"old\n" * 5)
+    follower.process.send_signal(signal.SIGSTOP)
+    cluster.ok("truncate", 0, "/r")
+    cluster.ok("append", "--lines", "/r", stdin=b"new\n" * count)
+    follower.process.send_signal(signal.SIGCONT)
+    follower.wait_for(b"old\n" * 5 + b"new\n" * count)
+    assert "truncated to 0 bytes" in follower.end()[1]
+
+
 def test_a_reader_that_goes_away_ends_it(cluster):
     make_records(cluster, "/r", 3)
     tail = cluster.popen("tail", "-f", "--records", "/r", stdout=subprocess.PIPE)

@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "client/gfsctl/core/core.h"
@@ -31,6 +32,8 @@ struct tail {
     uint64_t at;  /* printed up to here */
     uint64_t size_bytes;
     uint32_t chunk_size_bytes;
+    char head[GFS_RECORD_HEADER_BYTES]; /* the first bytes, as last seen */
+    size_t head_bytes;
 };
 
 /* ---- where to begin ---- */
@@ -141,18 +144,29 @@ static void tail_check_reader(void)
         out_reader_gone();
 }
 
-/* Called after an idle wait: if the file was truncated, continue from its new end. */
+/* After a truncation it continues from the new end, or from 0 if the file begins differently now.
+ * No two logs begin alike, so that also shows a log that has outgrown its old size meanwhile. */
 static enum ctl_exit tail_check_cut(struct tail *tail)
 {
     struct gfs_attr attr;
+    size_t len = 0;
     enum gfs_err err = gfs_fstat(tail->file, &attr);
     if (err == GFS_ERR_STALE_HANDLE)
         return ctl_fail_gfs(tail->ctl, err, NULL);
-    if (err != GFS_OK || attr.size_bytes >= tail->at) /* the master may be away for a while */
-        return CTL_OK;
-    (void)ctl_fail(tail->ctl, "%s: truncated to %" PRIu64 " bytes; continuing from there",
-                   tail->path, attr.size_bytes);
-    tail->at = attr.size_bytes;
+    if (err != GFS_OK ||
+        gfs_pread(tail->file, 0, tail->buffer, sizeof tail->head, &len) != GFS_OK) {
+        return CTL_OK; /* the servers may be away for a while */
+    }
+    /* Zeros are the hole that a consumer has punched. */
+    bool is_new =
+        memcmp(tail->head, tail->buffer, MIN(len, tail->head_bytes)) != 0 && *tail->buffer;
+    memcpy(tail->head, tail->buffer, len);
+    tail->head_bytes = len;
+    if (attr.size_bytes < tail->at || (is_new && ctl_has(tail->ctl, CTL_OPTION_RECORDS))) {
+        tail->at = is_new ? 0 : attr.size_bytes;
+        (void)ctl_fail(tail->ctl, "%s: truncated to %" PRIu64 " bytes; continuing from there",
+                       tail->path, tail->at);
+    }
     return CTL_OK;
 }
 
@@ -160,15 +174,16 @@ static enum ctl_exit tail_follow(struct tail *tail)
 {
     enum ctl_exit result = CTL_OK;
     while (result == CTL_OK) {
-        uint64_t size;
+        uint64_t size = 0;
         enum gfs_err err = gfs_wait(tail->file, tail->at, TAIL_WAIT_MS, &size);
         tail_check_reader();
-        if (err == GFS_OK)
+        if (err != GFS_OK && err != GFS_ERR_TIMEOUT) {
+            return ctl_fail_gfs(tail->ctl, err, NULL);
+        }
+        result = tail_check_cut(tail);
+        if (result == CTL_OK && size > tail->at) {
             result = tail_print(tail);
-        else if (err == GFS_ERR_TIMEOUT)
-            result = tail_check_cut(tail);
-        else
-            result = ctl_fail_gfs(tail->ctl, err, NULL);
+        }
     }
     return result;
 }
@@ -206,6 +221,9 @@ static enum ctl_exit tail_file(const struct ctl *ctl, struct gfs_file *file)
     }
     if (result == CTL_OK)
         result = sink_heading(ctl, tail.path);
+    if (result == CTL_OK && ctl_has(ctl, CTL_OPTION_FOLLOW)) {
+        result = tail_check_cut(&tail);
+    }
     if (result == CTL_OK)
         result = tail_print(&tail);
     if (result == CTL_OK) {

@@ -124,6 +124,9 @@ enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset, const void
 {
     uint64_t at = *offset;
     size_t have = 0, total = 0;
+    if (at == 0) {
+        file->records.len_bytes = 0; /* the reader may have seen that the file was emptied */
+    }
     enum gfs_err err = buffer_fill(file, at, 1, &have);
     while (err == GFS_OK && have > 0 && *buffer_at(file, at) == 0) {
         err = skip_zeros(file, &at, have);
