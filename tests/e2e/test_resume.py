@@ -64,6 +64,30 @@ def test_a_part_of_another_file_is_of_no_use(cluster, large, tmp_path):
     assert (back / "disk.img").read_bytes() == large.read_bytes()
 
 
+def test_put_adopts_no_part_of_another_user_or_with_other_options(cluster, tmp_path):
+    source = tmp_path / "f"
+    source.write_bytes(b"secret")
+    cluster.put_bytes(b"", "/other")
+    for prepare, options in ((["chown", "4242", "/.f.gfspart"], []), (["ln", "/.f.gfspart", "/link"], []),
+                             (["stat", "/"], ["--goal", "1"]), (["stat", "/"], ["--chunk-size", "1M"])):
+        cluster.put_bytes(b"", "/.f.gfspart")
+        cluster.ok(*prepare)
+        planted = cluster.json("stat", "/.f.gfspart")["inode"]
+        cluster.ok("put", "--force", "--resume", *options, source, "/")
+        assert cluster.json("stat", "/f")["inode"] != planted, prepare
+        assert cluster.get_bytes("/f") == b"secret"
+    assert cluster.get_bytes("/link") == b""
+
+
+def test_put_leaves_no_part_where_files_are_write_once(cluster, tmp_path):
+    source = tmp_path / "f"
+    source.write_bytes(b"kept")
+    cluster.ok("mkdir", "/worm")
+    cluster.ok("policy", "set", "/worm", "retain_s=1h")
+    assert "write-once" in cluster.ctl("put", "--resume", source, "/worm").err
+    assert "retention" in cluster.fails("truncate", "0", "/worm/f").err
+
+
 def test_get_goes_on_where_it_was_stopped(cluster, large, tmp_path):
     back = tmp_path / "back"
     back.mkdir()

@@ -114,7 +114,7 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
     struct gfs_file *file = NULL;
     flags |= GFS_OPEN_WRITE | GFS_OPEN_CREATE;
     if (target->is_encrypted) {
-        flags |= GFS_OPEN_ENCRYPTED | (flags & GFS_OPEN_ATOMIC ? 0 : GFS_OPEN_EXCLUSIVE);
+        flags |= GFS_OPEN_ENCRYPTED;
     }
     enum gfs_err err = gfs_open(ctl->fs, path, flags, &target->options, &file);
     if (err == GFS_ERR_UNSUPPORTED && target->is_encrypted &&
@@ -275,28 +275,39 @@ static bool requires_encryption(struct gfs *fs, const char *path)
     return gfs_stat_inode(fs, path, NULL, &attr) == GFS_OK && attr.is_encrypted;
 }
 
-/* Positions the source after what the part already holds. A part that does not match, or lacks the
- * encryption that is needed, is removed. */
-static enum ctl_exit put_find(struct source *source, const char *part, bool needs_encryption)
+/* The part's name is predictable, so another user may have made it, or linked a file there. */
+static bool is_own_part(const struct ctl *ctl, const struct gfs_inode_attr *part)
+{
+    struct gfs_identity self;
+    return S_ISREG(part->mode) && part->nlink <= 1 && gfs_whoami(ctl->fs, &self) == GFS_OK &&
+           (!self.is_proven || part->uid == self.uid) &&
+           (ctl->goal == 0 || part->goal == ctl->goal) &&
+           (ctl->chunk_size_bytes == 0 || part->chunk_size_bytes == ctl->chunk_size_bytes);
+}
+
+/* Positions the source after what the part already holds, and sets *ret_inode. A part that does
+ * not match, or lacks the encryption that is needed, is removed. */
+static enum ctl_exit put_find(struct source *source, const char *part, bool needs_encryption,
+                              uint64_t *ret_inode)
 {
     const struct ctl *ctl = source->ctl;
-    struct gfs_attr attr;
+    struct gfs_inode_attr attr = {.struct_size = sizeof attr};
     uint64_t size = 0;
     uint8_t digest[GFS_FINGERPRINT_BYTES];
-    enum gfs_err err = gfs_stat(ctl->fs, part, &attr);
+    enum gfs_err err = gfs_stat_inode(ctl->fs, part, NULL, &attr);
     if (err == GFS_ERR_NOT_FOUND) {
         return CTL_OK;
     }
-    bool is_usable = err == GFS_OK && !GFS_IS_LINK(attr.mode) &&
-                     (!needs_encryption || requires_encryption(ctl->fs, part)) &&
-                     gfs_fingerprint(ctl->fs, part, digest, &size) == GFS_OK &&
-                     size <= source->size_bytes;
+    bool is_usable =
+        err == GFS_OK && is_own_part(ctl, &attr) && (!needs_encryption || attr.is_encrypted) &&
+        gfs_fingerprint(ctl->fs, part, digest, &size) == GFS_OK && size <= source->size_bytes;
     if (is_usable && source_sum(source, size) != CTL_OK) {
         return CTL_FAILED;
     }
     /* The source may have become more private since the part was created. */
     if (is_usable && source_matches(source, digest) &&
         gfs_change_mode(ctl->fs, part, 0, source->mode, false, NULL) == GFS_OK) {
+        *ret_inode = attr.inode;
         return CTL_OK;
     }
     err = gfs_unlink_now(ctl->fs, part);
@@ -337,18 +348,44 @@ static enum ctl_exit put_name(const struct source *source, const char *part,
     return ctl_fail_gfs(ctl, err, err == GFS_ERR_EXISTS ? PUT_HINT_EXISTS : NULL);
 }
 
+static bool is_write_once(struct gfs *fs, const char *path)
+{
+    char *dir = ctl_format("%.*s", (int)(ctl_basename(path) - path), path);
+    struct gfs_policy *policy = NULL;
+    bool retains = false;
+    if (gfs_policy_get(fs, dir, &policy) == GFS_OK) {
+        for (size_t i = 0; i < policy->value_count; i++) {
+            retains |=
+                strcmp(policy->values[i].key, "retain_s") == 0 && policy->values[i].value > 0;
+        }
+    }
+    gfs_free(policy);
+    free(dir);
+    return retains;
+}
+
 enum ctl_exit put_resume(struct source *source, const struct put_target *target)
 {
+    const struct ctl *ctl = source->ctl;
+    if (is_write_once(ctl->fs, target->path)) { /* a part would be protected, too */
+        (void)ctl_fail(ctl, "warning: %s: files are write-once there, so no partial data is kept",
+                       target->path);
+        return put_store(source, target);
+    }
     char *part = part_path(target->path);
     struct gfs_file *file = NULL;
+    uint64_t inode = 0;
     source_use_sha256(source);
-    bool needs_encryption = requires_encryption(source->ctl->fs, target->path);
-    enum ctl_exit result = put_find(source, part, needs_encryption);
+    bool needs_encryption = requires_encryption(ctl->fs, target->path);
+    enum ctl_exit result = put_find(source, part, needs_encryption, &inode);
     if (result == CTL_OK) {
-        struct gfs_attr begun;
         struct put_target first = *target;
-        first.is_encrypted = needs_encryption && gfs_stat(source->ctl->fs, part, &begun) != GFS_OK;
-        result = put_open(source->ctl, &first, part, 0, &file);
+        first.is_encrypted = needs_encryption && inode == 0;
+        result = put_open(ctl, &first, part, inode == 0 ? GFS_OPEN_EXCLUSIVE : 0, &file);
+    }
+    if (result == CTL_OK && inode != 0 && gfs_file_inode(file) != inode) {
+        gfs_abandon(file);
+        result = ctl_fail(ctl, "%s: another process has replaced it; try again", part);
     }
     if (result == CTL_OK) {
         struct progress progress;
