@@ -74,7 +74,7 @@ class RawFile(io.RawIOBase):
         self.name = path
         self.flags = flags
         self._position = 0
-        self._lock = threading.Lock()  # of the position
+        self._lock = threading.Lock()  # of the position, and of the library's buffer for records
         name = path_bytes(path)
 
         def work() -> Handle:
@@ -256,18 +256,24 @@ class RawFile(io.RawIOBase):
         """The records from `offset` on: 0, what `append` returned, or a record's `end`. With
         `follow` it waits for more instead of ending, and begins again if the file is emptied."""
         self._need("read", OpenFlags.READ)
-        at, data, size = c_uint64(in_range(offset, c_uint64, "offset")), c_void_p(), c_size_t()
+        at = c_uint64(in_range(offset, c_uint64, "offset"))
         follower = Follower(self, of_records=True) if follow else None
+
+        def read() -> bytes | None:
+            data, size = c_void_p(), c_size_t()
+            with self._handle as pointer, self._lock:  # `data` lasts until the file's next such call
+                check(lib.gfs_read_record(pointer, byref(at), byref(data), byref(size)))
+                return None if data.value is None else string_at(data.value, size.value)
         while True:
             if follower and at.value >= follower.size:
                 at.value = follower.wait(at.value)
             try:
-                call(lib.gfs_read_record, self._handle, byref(at), byref(data), byref(size))
+                record = interruptible(read, self._handle)
             except BadRecordError as error:
                 error.end = at.value
                 raise
-            if data.value is not None:
-                yield Record(string_at(data.value, size.value), at.value)
+            if record is not None:
+                yield Record(record, at.value)
             elif follower:
                 at.value = follower.wait(at.value)
             else:

@@ -527,3 +527,13 @@ def test_what_another_client_cut_off_does_not_read_as_zeros(fs, read):
     with fs.open_raw("/f") as file:
         fs.truncate("/f", 100)
         assert set(read(file)) == set(b"A")
+
+
+def test_threads_read_records_through_one_file(fs):
+    fs.append("/log", [bytes([i]) * (i * 395_950 % 1_500_000 + 1) for i in range(12)] + [b"z" * 1000] * 500)
+    program = """if True:
+        import concurrent.futures, sys, gfs
+        file = gfs.connect(sys.argv[1]).open_raw("/log")
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            assert len(set(pool.map(lambda _: hash(tuple(one.data for one in file.records())), range(12)))) == 1"""
+    subprocess.run([sys.executable, "-B", "-c", program, fs.master], env=ENV, timeout=60 * SLOW, check=True)
