@@ -537,3 +537,10 @@ def test_threads_read_records_through_one_file(fs):
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             assert len(set(pool.map(lambda _: hash(tuple(one.data for one in file.records())), range(12)))) == 1"""
     subprocess.run([sys.executable, "-B", "-c", program, fs.master], env=ENV, timeout=60 * SLOW, check=True)
+
+
+def test_append_refuses_a_plain_file(fs):
+    fs.write("/text", b"plain\n")
+    with pytest.raises(gfs.BadRecordError, match="not a record file"):
+        fs.append("/text", b"more\n")
+    assert fs.read("/text") == b"plain\n"
