@@ -42,6 +42,7 @@ class Handle:
         self.pid = os.getpid()
         self.lost: BaseException | None = None
         self.closed = False
+        self.append_lock = threading.Lock()  # of a connection: its own files do not exclude each other
         self._users = 0
         self._lock = threading.Lock()
         if parent is not None:

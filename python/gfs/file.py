@@ -12,12 +12,14 @@ from typing import Any, Callable, Iterator
 from . import _inode_structs
 from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_bytes, read_bytes
 from ._checks import Structure, in_range
+from ._inode_structs import LockType
 from ._library import lib
 from ._struct import take
 from .errors import BadRecordError, GfsError, TimedOutError
 from .values import Attr, OpenFlags, Record
 
 BUFFER_BYTES = 256 << 10
+APPEND_BUFFER_BYTES = 4 << 20  # each write waits for the disks
 WAIT_MS = 10_000  # one question for news; there may be any number of them
 CUT_CHECK_MS = 5000
 RECORD_HEADER_BYTES = 32
@@ -291,6 +293,41 @@ class RawFile(io.RawIOBase):
                     raise
 
 
+class AppendingFile(RawFile):
+    """Mode "a": each write goes to the present end, whoever else appends, and is durable when it returns."""
+
+    def __init__(self, client: Handle, path: str, flags: OpenFlags, options: Any = None):
+        try:
+            super().__init__(client, path, flags, options, session=True)
+        except GfsError as error:
+            if error.name != "UNSUPPORTED":
+                raise
+            super().__init__(client, path, flags, options)  # the master is older than sessions
+        self.seek(0, io.SEEK_END)
+
+    def _set_lock(self, pointer: int, kind: LockType) -> None:
+        if self.in_session:
+            lock = _inode_structs.Lock(type=kind, flock=True, owner=_inode_structs.LOCK_OWNER_APPEND)
+            check(lib.gfs_setlk(pointer, byref(lock), _inode_structs.WAIT_FOREVER, None))
+
+    def write(self, data: Any) -> int:
+        self._need("write", OpenFlags.WRITE)
+        buffer, attr = Buffer(data), Attr.C()
+
+        def work() -> None:
+            with self._handle as pointer, self._handle.parent.append_lock, self._lock:
+                self._set_lock(pointer, LockType.EXCLUSIVE)
+                try:
+                    check(lib.gfs_fstat(pointer, byref(attr)))
+                    check(lib.gfs_pwrite(pointer, attr.size_bytes, buffer, buffer.size))
+                finally:
+                    self._set_lock(pointer, LockType.NONE)  # which syncs
+                self._position = attr.size_bytes + buffer.size
+                lib.gfs_seek(pointer, self._position)
+        interruptible(work, self._handle)
+        return buffer.size
+
+
 class Follower:
     """Waits for a file to grow, and notices truncations as `gfsctl tail -f` does."""
 
@@ -352,14 +389,14 @@ class Buffered(io.BufferedIOBase):
 def open_file(client: Handle, path: str, mode: str, buffering: int, text: dict,
               options: Any, session: bool = False) -> io.IOBase:
     """io.open, for a file of the cluster."""
-    raw = RawFile(client, path, mode_flags(mode), options, session)
-    if "a" in mode:
-        raw.seek(0, io.SEEK_END)
+    flags = mode_flags(mode)
+    raw = AppendingFile(client, path, flags, options) if "a" in mode else \
+        RawFile(client, path, flags, options, session)
     if buffering == 0:
         if "b" not in mode:
             raise ValueError("text needs a buffer")
         return raw
-    size = BUFFER_BYTES if buffering < 0 else buffering
+    size = buffering if buffering >= 0 else APPEND_BUFFER_BYTES if "a" in mode else BUFFER_BYTES
     layer = io.BufferedRandom if "+" in mode else \
         io.BufferedReader if raw.readable() else io.BufferedWriter
     buffered = layer(raw, size)

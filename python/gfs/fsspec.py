@@ -452,7 +452,8 @@ class GFSFileSystem(AbstractFileSystem):
             raise ValueError(f"mode {mode!r}: rb, wb, xb or ab here; Client.open has the others")
         raw = self._create(path, _WRITE[mode], **_create_options(kwargs))
         if mode == "ab":
-            raw.seek(0, io.SEEK_END)
+            raw.close()
+            raw = self.client.open(path, mode, buffering=0)
         return Writer(raw, autocommit)
 
     @_on_own_cluster

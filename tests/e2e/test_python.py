@@ -544,3 +544,26 @@ def test_append_refuses_a_plain_file(fs):
     with pytest.raises(gfs.BadRecordError, match="not a record file"):
         fs.append("/text", b"more\n")
     assert fs.read("/text") == b"plain\n"
+
+
+def test_mode_a_always_writes_at_the_end(fs):
+    def log(client, name):
+        with client.open("/log", "ab", buffering=0) as file:
+            opened.wait()
+            for number in range(20):
+                file.write(b"%s%d\n" % (name, number))
+    opened = threading.Barrier(3)
+    with gfs.connect(fs.master) as other:
+        threads = [threading.Thread(target=log, args=args) for args in ((fs, b"a"), (fs, b"b"), (other, b"c"))]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+    before = fs.read("/log")
+    assert sorted(before.split()) == sorted(b"%c%d" % (name, number) for name in b"abc" for number in range(20))
+    with fs.open("/log", "a+b") as file:
+        file.seek(0)
+        file.write(b"last")
+        file.flush()
+        assert file.tell() == len(before) + 4
+    assert fs.read("/log") == before + b"last"

@@ -196,3 +196,10 @@ def test_an_unfinished_transfer_replaces_nothing(fs, folder):
     with pytest.raises(OSError, match="changed while it was read"):
         fs.put_file(local, "/f", callback=Rewriting())
     assert fs.cat_file("/f") == b"remote"
+
+
+def test_two_writers_in_mode_a(fs):
+    with fs.open("/log", "ab") as last, fs.open("/log", "ab") as first:
+        first.write(b"one\n")
+        last.write(b"two\n")
+    assert fs.cat_file("/log") == b"one\ntwo\n"
