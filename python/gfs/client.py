@@ -10,8 +10,9 @@ from ctypes import (byref, c_bool, c_char_p, c_int, c_int64, c_uint8, c_uint32, 
                     create_string_buffer)
 from typing import Any, Iterable, Iterator
 
-from ._calls import BAD_RECORD, NOT_FOUND, Handle, call, check, failure, interruptible, path_bytes
+from ._calls import BAD_RECORD, NOT_FOUND, Buffer, Handle, call, check, failure, interruptible, path_bytes
 from ._checks import Structure, in_range, without_nul
+from ._inode_structs import Call
 from ._library import lib
 from ._struct import take, text
 from .admin import Admin
@@ -25,6 +26,8 @@ from .values import (AclEntry, Attr, Chunk, Entry, Identity, OpenFlags, Record, 
 Path = str | bytes | os.PathLike
 PAGE = 256  # entries of a listing that are taken at once
 READ_BYTES = 4 << 20
+MODE_NONE = 0o100000  # for a new file without any permissions
+ACCESS_ACL = b"system.posix_acl_access"
 RECORD_MAGIC = b"GSRC"
 KEEP_ID = 0xffffffff  # for gfs_set_owner
 
@@ -135,6 +138,38 @@ class Client(Admin, Inodes):
         options = _CCreateOptions(expected_bytes, goal, chunk_size, permissions)
         return RawFile(self._handle, os.fsdecode(path), flags, options, session)
 
+    def _regular(self, path: Path) -> Attr | None:
+        with contextlib.suppress(FileNotFoundError, NotADirectoryError):
+            attr = self.stat(path)
+            return None if attr.is_dir or attr.is_symlink or attr.is_special else attr
+        return None
+
+    def _access_acl(self, path: Path) -> bytes:
+        try:
+            return self.getxattr(path, ACCESS_ACL, follow_symlinks=False)
+        except GfsError as error:
+            if error.name not in ("NO_ATTR", "NOT_FOUND", "UNSUPPORTED"):
+                raise
+            return b""
+
+    def _open_replacement(self, path: Path, flags: OpenFlags, permissions: int = 0, **options: Any) -> RawFile:
+        """An ATOMIC file. Unless it is given permissions, it has those of the file that it replaces."""
+        old = None if permissions or flags & OpenFlags.EXCLUSIVE else self._regular(path)
+        if old is None:
+            return self.open_raw(path, flags, permissions=permissions, **options)
+        mode, acl = old.mode & 0o777, self._access_acl(path)
+        elsewhere = mode & 0o700 if acl else mode & (0o707 | mode << 3 & 0o070)  # for another group
+        file = self.open_raw(path, flags, permissions=mode or MODE_NONE, **options)
+        new = file.stat() if acl or elsewhere != mode else old
+        if new.gid != old.gid:
+            file.close()
+            return self.open_raw(path, flags, permissions=elsewhere or MODE_NONE, **options)
+        if acl:
+            with file._handle as pointer:
+                call(lib.gfs_setxattr_at, self._handle, new.inode, b"", ACCESS_ACL, Buffer(acl), len(acl), 0,
+                     byref(Call(file=pointer)))
+        return file
+
     @contextlib.contextmanager
     def lock(self, path: Path, *, shared: bool = False, timeout: float | None = None) -> Iterator[RawFile]:
         """Opens a file for reading and writing, creating it if needed, and holds a flock on it for a
@@ -145,14 +180,14 @@ class Client(Admin, Inodes):
 
     @contextlib.contextmanager
     def atomic(self, path: Path, mode: str = "wb", **options: Any) -> Iterator[io.IOBase]:
-        """A file that appears under its name, replacing another one, when the block ends, and never
-        when it ends by an exception or with the process. Mode "wb", "w", "xb" or "x"."""
+        """A file that appears under its name when the block ends, and never when it ends by an exception
+        or with the process. It keeps the permissions of a file that it replaces. Mode "wb", "w", "xb" or "x"."""
         flags = OpenFlags.WRITE | OpenFlags.CREATE | OpenFlags.ATOMIC
         if mode.strip("bt") not in ("w", "x"):
             raise ValueError(f"invalid mode for an atomic file: {mode!r}")
         if "x" in mode:
             flags |= OpenFlags.EXCLUSIVE
-        with self.open_raw(path, flags, **options) as raw:
+        with self._open_replacement(path, flags, **options) as raw:
             buffer = io.BufferedWriter(raw, READ_BYTES // 4)
             file: Any = Buffered(buffer) if "b" in mode else io.TextIOWrapper(buffer, encoding="utf-8")
             try:

@@ -354,9 +354,11 @@ class GFSFileSystem(AbstractFileSystem):
 
     def cp_file(self, path1: Any, path2: Any, **kwargs: Any) -> None:
         source, target = self._strip_protocol(path1), self._strip_protocol(path2)
-        if self.isdir(source):
-            self.client.mkdir(target, parents=True)
+        attr = self.client.stat(source)
+        if attr.is_dir:
+            self._make_like(target, attr.mode)
             return
+        mode = attr.mode & 0o777 & self._most_for(target)
         self.client.mkdir(self._parent(target), parents=True)
         beside = f"{self._parent(target).rstrip('/')}/.copy-{secrets.token_hex(8)}"
         try:
@@ -365,10 +367,12 @@ class GFSFileSystem(AbstractFileSystem):
             if error.errno != errno.EROFS:  # a file in a read-only snapshot cannot be cloned
                 raise
             with self.client.open(source, "rb") as old, \
-                    self.client.atomic(target, permissions=self._mode_of(source) or 0o600) as new:
+                    self.client.atomic(target, permissions=mode or 0o600) as new:
                 _copy(old, new, _DEFAULT_CALLBACK)
             return
         try:
+            if mode != attr.mode & 0o777 and not attr.is_symlink:
+                self.client.chmod(beside, mode)
             self.client.rename(beside, target)
         except OSError:
             self.client.unlink_now(beside)
@@ -398,7 +402,7 @@ class GFSFileSystem(AbstractFileSystem):
         for one, new in pairs:
             if not is_list and self.isdir(one):
                 directories.append(one)
-                self.client.mkdir(self._strip_protocol(new), parents=True)
+                self.cp_file(one, new)
             else:
                 self.client.mkdir(self._parent(new), parents=True)
                 self.client.rename(self._strip_protocol(one), self._strip_protocol(new))
@@ -424,23 +428,32 @@ class GFSFileSystem(AbstractFileSystem):
             self.client.set_mtime(path)
 
     # ---- bytes --------------------------------------------------------------------------------------
-    def _mode_of(self, path: str) -> int:
-        """A file that replaces another keeps its permissions, as on a local disk. 0: there is none."""
-        try:
-            return self.client.stat(path).mode & 0o777
-        except (FileNotFoundError, NotADirectoryError):
-            return 0
+    def _most_for(self, path: str) -> int:
+        """The permissions that a copy may have if it replaces what is at `path`."""
+        old = self.client._regular(path)
+        if old is None:
+            return 0o777
+        if self.client._access_acl(path):
+            return 0o700
+        return 0o700 | (0o070 if old.mode & 0o040 else 0) | (0o007 if old.mode & 0o004 else 0)
+
+    def _make_like(self, path: str, source_mode: int) -> None:
+        """The copy of a directory, with its parents. It is private if its source is."""
+        is_private = source_mode & 0o055 != 0o055
+        if is_private:
+            self.client.mkdir(self._parent(path), parents=True)
+        mode = (source_mode | 0o700) & (_new_mode(0o777) or 0o755) if is_private else 0
+        self.client.mkdir(path, mode, parents=True)
 
     def _create(self, path: str, flags: OpenFlags, **options: Any) -> RawFile:
-        if flags == _WRITE["wb"] and not options.get("permissions"):
-            options["permissions"] = self._mode_of(path)
+        create = self.client._open_replacement if flags & OpenFlags.ATOMIC else self.client.open_raw
         try:
-            return self.client.open_raw(path, flags, **options)
+            return create(path, flags, **options)
         except FileNotFoundError:
             if not self.auto_mkdir:
                 raise
         self.client.mkdir(self._parent(path), parents=True)
-        return self.client.open_raw(path, flags, **options)
+        return create(path, flags, **options)
 
     def _open(self, path: str, mode: str = "rb", block_size: int | None = None,
               autocommit: bool = True, cache_options: dict | None = None, **kwargs: Any) -> Any:
@@ -510,7 +523,8 @@ class GFSFileSystem(AbstractFileSystem):
                  root: str | None = None, **kwargs: Any) -> None:
         """Into a local file or a file-like object, through one buffer. No link below `root` is followed."""
         rpath = self._strip_protocol(rpath)
-        kind = self.info(rpath)["type"]
+        info = self.info(rpath)
+        kind = info["type"]
         is_in_tree = not isfilelike(lpath) and root is not None and os.fspath(lpath) != root
         if kind == "other" and is_in_tree:
             warnings.warn(f"{rpath}: a special file, left out; gfsctl get -r copies it", stacklevel=2)
@@ -523,7 +537,10 @@ class GFSFileSystem(AbstractFileSystem):
         if isfilelike(lpath):
             outfile = lpath
         elif kind == "directory":
-            with _local_files.directory(os.fspath(lpath), root):
+            is_new = not os.path.lexists(lpath)
+            with _local_files.directory(os.fspath(lpath), root) as made:
+                if is_new and info["mode"] & 0o055 != 0o055:
+                    os.chmod(".", os.stat(made).st_mode & (info["mode"] | 0o7700), dir_fd=made)
                 return
         with self.client.open_raw(rpath) as source:
             attr = source.stat()
@@ -573,12 +590,12 @@ class GFSFileSystem(AbstractFileSystem):
     def put_file(self, lpath: Any, rpath: Any, callback: Any = _DEFAULT_CALLBACK, mode: str = "overwrite",
                  **kwargs: Any) -> None:
         if os.path.isdir(lpath):
-            self.makedirs(rpath, exist_ok=True)
+            self._make_like(self._strip_protocol(rpath), os.stat(lpath).st_mode)
             return
         self.makedirs(self._parent(self._strip_protocol(rpath)), exist_ok=True)
         mine = os.stat(lpath).st_mode & 0o777
         if mine & 0o044 != 0o044 and not kwargs.get("permissions"):  # the usual mode would show it to more users
-            kwargs["permissions"] = mine & (self._mode_of(self._strip_protocol(rpath)) or _new_mode(0o777) or 0o755)
+            kwargs["permissions"] = mine & self._most_for(self._strip_protocol(rpath)) & (_new_mode(0o777) or 0o755)
         with open(lpath, "rb", buffering=0) as source, self._target(rpath, mode, kwargs) as target:
             before = os.fstat(source.fileno())
             callback.set_size(before.st_size)

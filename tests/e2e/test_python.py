@@ -567,3 +567,17 @@ def test_mode_a_always_writes_at_the_end(fs):
         file.flush()
         assert file.tell() == len(before) + 4
     assert fs.read("/log") == before + b"last"
+
+
+def test_a_replacement_keeps_the_permissions(fs):
+    fs.write("/private", b"old", permissions=0o600)
+    fs.write("/group", b"old", permissions=0o640)
+    fs.chown("/group", gid=4242)
+    fs.write("/acl", b"old")
+    fs.change_acl("/acl", gfs.AclEntry(kind=2, id=4242, rights=0, is_default=False))
+    fs.symlink("private", "/link")
+    acl = fs.acl("/acl")
+    for path, mode in (("/private", 0o600), ("/group", 0o600), ("/acl", 0o644), ("/link", 0o644)):
+        fs.write(path, b"new")
+        assert fs.stat(path).mode & 0o777 == mode, path
+    assert fs.acl("/acl") == acl

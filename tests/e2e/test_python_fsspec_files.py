@@ -141,6 +141,20 @@ def test_private_files_stay_private(fs, folder):
     assert [mode & 0o777 for mode in modes] == [0o600] * 3
 
 
+def test_copies_of_private_things_stay_private(fs, folder):
+    fs.client.mkdir("/d", 0o700)
+    fs.pipe_file("/d/public", b"new")
+    fs.pipe_file("/private", b"old", permissions=0o600)
+    fs.client.symlink("private", "/link")
+    fs.pipe_file("/link", b"new")
+    fs.copy("/d/public", "/private")
+    fs.copy("/d", "/a/copy", recursive=True)
+    fs.get("/d", f"{folder}/d", recursive=True)
+    fs.put(f"{folder}/d", "/back", recursive=True)
+    modes = [fs.info(path)["mode"] & 0o777 for path in ("/link", "/private", "/a", "/a/copy", "/back")]
+    assert modes == [0o644, 0o600, 0o755, 0o700, 0o700]
+
+
 def test_several_clusters(fs, url, cluster, make_cluster, monkeypatch):
     other = make_cluster(servers=1, master_options=["--goal", "1"])
     far = f"gfs://{other.master.addr}"
