@@ -159,6 +159,30 @@ def test_a_copy_is_no_more_readable_than_its_source_or_what_it_replaces(cluster,
     assert mode_of("to/linked/f") & ~expected == 0 and read("link") == b"new"
 
 
+@pytest.mark.parametrize("mode, entry, expected", [(0o600, "u:4242:r", 0o600), (0o644, "u:4242:---", 0o600),
+                                                   (0o644, "g:4242:---", 0o640), (0o644, "u:4242:r", 0o644)])
+def test_nobody_gains_by_the_loss_of_an_acl(cluster, mode, entry, expected):
+    write("old", b"old", mode)
+    write("new", b"new")
+    cluster.ok("put", "old", "new", "/d/")
+    cluster.ok("setfacl", entry, "/d/old")
+    cluster.ok("get", "-r", "/d", ".")
+    cluster.ok("cp", "/d/old", "/copy")
+    cluster.ok("put", "--force", "new", "/d/old")
+    cluster.ok("get", "/d/new", "d/old")
+    assert [cluster_mode(cluster, "/copy"), cluster_mode(cluster, "/d/old"), mode_of("d/old")] == [expected] * 3
+
+
+def test_an_acl_that_is_inherited_again_limits_nothing(cluster):
+    write("f", mode=0o640)
+    cluster.ok("mkdir", "/d")
+    cluster.ok("chmod", "700", "/d")
+    cluster.ok("setfacl", "d:u:4242:r", "/d")
+    for _ in range(2):
+        cluster.ok("put", "--force", "f", "/d")
+        assert cluster_mode(cluster, "/d/f") == 0o640
+
+
 def test_standard_input_and_partial_files_stay_private(cluster):
     write("f", random_bytes(100), 0o600)
     cluster.ok("put", "f", "/f")

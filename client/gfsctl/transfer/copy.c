@@ -25,6 +25,7 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
         return CTL_FAILED;
     }
     target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
+    target.acl_source = attr.has_xattrs ? source->name : NULL;
     target.replaces = true;
     target.shows_progress = ctl->shows_progress;
     interrupt_install();

@@ -3,11 +3,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "common/base/base.h"
@@ -227,17 +229,30 @@ uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old)
     return is_same_group ? modes_limit(mode, old) : modes_limit_other_group(mode, old);
 }
 
+/* Free its data. */
+static struct modes_acl read_acl(const char *path)
+{
+    char *data = ctl_alloc(XATTR_SIZE_MAX);
+    ssize_t len = lgetxattr(path, XATTR_NAME_POSIX_ACL_ACCESS, data, XATTR_SIZE_MAX);
+    return (struct modes_acl){data, len > 0 ? (size_t)len : 0};
+}
+
 /* Gives the complete file its permissions and renames it to `local`, durably. */
 static enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
                                  const char *local)
 {
     struct modes_old old = {0};
     struct stat st;
+    uint32_t mode = source->mode & ~ctl_umask();
     if (lstat(local, &st) == 0 && S_ISREG(st.st_mode)) {
         old = (struct modes_old){.exists = true, .mode = st.st_mode, .gid = st.st_gid};
+        const struct modes_acl lost = read_acl(local), now = read_acl(temporary);
+        mode = modes_limit_acl(mode, lost, now);
+        free(lost.data);
+        free(now.data);
     }
     /* Some file systems have no permissions. On others a failure leaves the file private. */
-    (void)fchmod(fd, get_limit_mode(fd, source->mode & ~ctl_umask(), &old));
+    (void)fchmod(fd, get_limit_mode(fd, mode, &old));
     /* EINVAL: the file system cannot sync a directory. */
     bool is_durable = fsync(fd) == 0 && rename(temporary, local) == 0 &&
                       (whole_file_sync_name(local) || errno == EINVAL);

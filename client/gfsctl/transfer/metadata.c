@@ -68,13 +68,6 @@ static void acl_set_mode(const struct change *acl, uint32_t mode)
     }
 }
 
-static uint32_t mode_without_acl(const struct change *acl, uint32_t mode)
-{
-    const struct posix_acl_xattr_entry *group = acl_find(acl, GFS_ACL_GROUP);
-    uint32_t rights = group ? le16toh(group->e_perm) & S_IRWXO : 0;
-    return mode & (rights << 3 | ~(uint32_t)S_IRWXG);
-}
-
 /* ---- comparing ---- */
 
 static bool has_name(const struct side_bytes *names, const char *name)
@@ -213,7 +206,8 @@ static enum ctl_exit apply_change(struct metadata *metadata, const struct change
         if (result == SIDE_DONE) {
             metadata->now.mode = (metadata->now.mode & ~ACCESSPERMS) | (wanted->mode & ACCESSPERMS);
         } else {
-            wanted->mode = mode_without_acl(change, wanted->mode);
+            const struct modes_acl lost = {change->value, change->len_bytes};
+            wanted->mode = modes_limit_acl(wanted->mode, lost, (struct modes_acl){0});
         }
     }
     return result == SIDE_FAILED ? CTL_FAILED : CTL_OK;

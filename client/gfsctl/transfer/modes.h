@@ -3,6 +3,7 @@
 #define GFSCTL_MODES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* The file that a copy replaces. */
@@ -16,5 +17,14 @@ struct modes_old {
 uint32_t modes_limit(uint32_t mode, const struct modes_old *old);
 /* The same for a copy whose group is not the old file's: its members were others there. */
 uint32_t modes_limit_other_group(uint32_t mode, const struct modes_old *old);
+
+/* An access ACL in the format of Linux; len_bytes 0: none. */
+struct modes_acl {
+    char *data;
+    size_t len_bytes;
+};
+
+/* Limits the mode of a file that has the ACL `now`, so that nobody gains what `lost` withheld. */
+uint32_t modes_limit_acl(uint32_t mode, struct modes_acl lost, struct modes_acl now);
 
 #endif

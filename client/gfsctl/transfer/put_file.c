@@ -1,5 +1,6 @@
 #include "put_file.h"
 
+#include <linux/xattr.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -75,6 +76,26 @@ enum ctl_exit put_match_source(struct put_target *target, const struct source *s
     return CTL_OK;
 }
 
+/* Limits *mode, that of the new `file`, by the ACL of the file at `path`, which it will lack. */
+static enum gfs_err limit_by_acl(struct gfs *fs, const char *path, struct gfs_file *file,
+                                 uint32_t *mode)
+{
+    const struct gfs_call call = {.struct_size = sizeof call, .file = file};
+    struct modes_acl lost = {0}, now = {0};
+    enum gfs_err err = gfs_getxattr_at(fs, 0, path, XATTR_NAME_POSIX_ACL_ACCESS, &lost.data,
+                                       &lost.len_bytes, NULL);
+    if (err == GFS_OK) {
+        err = gfs_getxattr_at(fs, gfs_file_inode(file), "", XATTR_NAME_POSIX_ACL_ACCESS, &now.data,
+                              &now.len_bytes, &call);
+        *mode = modes_limit_acl(*mode, lost, now);
+    }
+    gfs_free(lost.data);
+    gfs_free(now.data);
+    bool has_none =
+        err == GFS_ERR_NO_ATTR || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_UNSUPPORTED;
+    return has_none ? GFS_OK : err;
+}
+
 /* The master chooses the group and the goal, and may apply a default ACL. So the file is created
  * first, and created again if it turns out more readable or less safe than the old one. */
 static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *target,
@@ -88,6 +109,15 @@ static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *ta
     }
     uint32_t mode = attr.gid == target->old.gid ? modes_limit(attr.mode, &target->old)
                                                 : modes_limit_other_group(attr.mode, &target->old);
+    if (target->old.exists) {
+        err = limit_by_acl(ctl->fs, target->path, *file, &mode);
+    }
+    if (err == GFS_OK && target->acl_source != NULL) {
+        err = limit_by_acl(ctl->fs, target->acl_source, *file, &mode);
+    }
+    if (err != GFS_OK) {
+        return err;
+    }
     if (mode != attr.mode) {
         options.mode = mode ? mode : GFS_MODE_NONE;
         err = flags & GFS_OPEN_ATOMIC ? GFS_OK : gfs_set_mode(ctl->fs, path, mode & ALLPERMS);

@@ -15,6 +15,7 @@ struct put_target {
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;
     struct modes_old old;     /* limits the mode and the goal */
+    const char *acl_source;   /* a file whose ACL is not copied, and limits the mode; may be NULL */
     bool is_encrypted;        /* it requires encrypted disks */
     uint32_t source_dir_goal; /* 0: the source is in no cluster, or has a code */
     bool marks_goal;          /* the source's was set on the file itself */
