@@ -491,3 +491,17 @@ def test_workers_beyond_those_that_the_scheduler_describes():
         status="running", nthreads=lambda: threads,
         scheduler_info=lambda: {"n_workers": 8, "workers": {name: {"nthreads": 2} for name in list(threads)[:5]}})
     assert pool._threads() == threads
+
+
+def test_a_task_of_a_removed_job_leaves_nothing_in_the_next(fs):
+    fs.write("/f", b"bad\n")
+
+    def overtaken(path, line):
+        fs.remove_tree("/out")
+        with pytest.raises(JobError):
+            Job(picky, reducers=0).run("/f", "/out", local=True)
+        yield "old", None
+    with pytest.raises(JobError, match="/out was removed during the job"):
+        Job(overtaken, reducers=0).run("/f", "/out", local=True)
+    Job(identity, reducers=0).run("/f", "/out", local=True, resume=True)
+    assert output(fs, "/out") == b"bad\n"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import pickle
+import secrets
 from typing import Any, Callable
 
 from ..client import Client, connect
@@ -36,7 +37,9 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
         pool: Any = LocalPool(client.master) if local else DaskPool(client.master, scheduler, workers)
         try:
             if not resume:
-                client.mkdir(f"{output}/.job", parents=True)
+                client.mkdir(output, parents=True)
+                client.mkdir(f"{output}/.job")  # fails if another driver was quicker
+                client.write(plan.id_path, b"")
                 client.write(f"{output}/.job/plan", pickle.dumps(plan))
             plan = dataclasses.replace(plan, master=client.master, job=job)
             driver = Driver(client, plan, pool, sent=pool.send(client, plan), skip_records=job.skip_records,
@@ -48,6 +51,7 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
                 report = driver.run()
         finally:
             pool.close()
+        plan.check_output(client)
         client.write(plan.success_path, report.json().encode())
         client.remove_tree_now(f"{output}/.job")
         return report
@@ -69,4 +73,4 @@ def _planned(client: Client, job: Job, inputs: list[str], output: str, resume: b
         raise JobError(f"{output} exists: remove it, name another one, or go on with --resume")
     parts = cut(client, inputs)
     cuts = sample_cuts(client, job, parts, job.reducers) if job.total_order and job.reducers > 1 else None
-    return Plan(output, parts, job.reducers, cuts, tuple(inputs))
+    return Plan(output, parts, job.reducers, cuts, tuple(inputs), id=secrets.token_hex(8))

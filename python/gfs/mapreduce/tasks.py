@@ -45,6 +45,7 @@ class Plan:
     inputs: tuple[str, ...] = ()
     master: str = ""
     job: Job | None = None
+    id: str = ""  # names a file in .job; "": the job was begun by release 0.5.0 or before
 
     def runs_path(self, task: int) -> str:
         return f"{self.output}/.job/map-{task:05}"
@@ -55,6 +56,15 @@ class Plan:
     @property
     def success_path(self) -> str:
         return f"{self.output}/_SUCCESS"
+
+    @property
+    def id_path(self) -> str:
+        return f"{self.output}/.job/id-{self.id}"
+
+    def check_output(self, client: Client) -> None:
+        """Tasks outlive their driver, and meanwhile the output's name may go to another job."""
+        if self.id and not client.exists(self.id_path):
+            raise InputError(f"{self.output} was removed during the job")
 
 
 @dataclasses.dataclass
@@ -162,7 +172,7 @@ def run_task(task: Task) -> Done:
 
 
 @contextlib.contextmanager
-def _result(client: Client, path: str, goal: int) -> Iterator[Any]:
+def _result(client: Client, plan: Plan, path: str, goal: int) -> Iterator[Any]:
     """The file that a task leaves. Only what its opening and publishing say means that another task was
     quicker: functions of the job may raise FileExistsError, too."""
     inside = False
@@ -170,6 +180,9 @@ def _result(client: Client, path: str, goal: int) -> Iterator[Any]:
         with client.atomic(path, "xb", goal=goal) as file:
             inside = True
             yield file
+            file.flush()
+            file.raw.sync()
+            plan.check_output(client)
             inside = False
     except FileExistsError:
         if inside:
@@ -280,11 +293,11 @@ def _map(client: Client, job: Job, task: Task, done: Done) -> None:
     mapped = _Mapped(task, done, job.map, _batches(client, job, task, watch))
     if not plan.reducers:
         lists = iter(lambda: mapped.take(WRITE_PAIRS), [])
-        _write(client, job, path, itertools.chain.from_iterable(lists), watch)
+        _write(client, plan, path, itertools.chain.from_iterable(lists), watch)
         return
     partition = partitioner(plan)
     collect = _folded if job.fold else _combined if job.combine else _plain
-    with _result(client, path, min(job.goal or 2, 2)) as file:
+    with _result(client, plan, path, min(job.goal or 2, 2)) as file:
         runs = RunWriter(file, plan.reducers)
         for run in collect(job, mapped):
             split: list[list] = [[] for _ in range(plan.reducers)]
@@ -358,12 +371,13 @@ def _reduce(client: Client, job: Job, task: Task) -> None:
     pairs = merged(client, [plan.runs_path(i) for i in range(len(plan.parts))], task.index)
     if job.reduce is not None:
         pairs = _guarded(task, job.reduce, grouped(pairs))
-    _write(client, job, path, pairs, watch)
+    _write(client, plan, path, pairs, watch)
 
 
-def _write(client: Client, job: Job, path: str, pairs: Iterator, watch: _Watch) -> None:
+def _write(client: Client, plan: Plan, path: str, pairs: Iterator, watch: _Watch) -> None:
     """The output file of a task."""
-    with _result(client, path, job.goal) as file:
+    job = plan.job
+    with _result(client, plan, path, job.goal) as file:
         while some := list(itertools.islice(pairs, WRITE_PAIRS)):
             batch: list = []
             try:
