@@ -505,3 +505,29 @@ def test_a_task_of_a_removed_job_leaves_nothing_in_the_next(fs):
         Job(overtaken, reducers=0).run("/f", "/out", local=True)
     Job(identity, reducers=0).run("/f", "/out", local=True, resume=True)
     assert output(fs, "/out") == b"bad\n"
+
+
+class Word:
+    def __init__(self, text):
+        self.text = text
+
+    def __eq__(self, other):
+        return self.text == other.text
+
+    def __lt__(self, other):
+        return self.text < other.text
+
+
+@pytest.mark.parametrize("key_of", [json.loads, lambda line: ("n", json.loads(line)),
+                                    lambda line: Word(line.partition(".")[0])])
+def test_equal_keys_meet_in_one_reducer(fs, key_of):
+    fs.write("/f", b"".join(b"%d\n%d.0\n" % (i, i) for i in range(20)))
+    Job(lambda path, line: [(key_of(line), 1)], lambda key, ones: [(sum(ones), None)], reducers=4).run(
+        "/f", "/out", local=True)
+    assert output(fs, "/out") == b"2\n" * 20
+
+
+def test_keys_without_an_order_fail_the_job(fs):
+    fs.write("/f", b"2\n1\nnan\n2\n1\n")
+    with pytest.raises(JobError, match="have no order"):
+        Job(lambda path, line: [(float(line), 1)], total_of_good).run("/f", "/out", local=True)

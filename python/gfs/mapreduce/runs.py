@@ -21,7 +21,7 @@ from typing import Any, Iterable, Iterator
 from ..client import Client
 from ..errors import GfsError
 from ..file import RawFile
-from .inputs import ReadError
+from .inputs import InputError, ReadError
 
 FRAME_PAIRS = 20_000
 SORT_BYTES = 128 << 20  # pickled pairs that are sorted in memory
@@ -111,5 +111,9 @@ def merged(client: Client, paths: list[str], partition: int) -> Iterator[tuple[A
 
 def grouped(pairs: Iterable[tuple[Any, Any]]) -> Iterator[tuple[Any, Iterator[Any]]]:
     """(key, its values) of sorted pairs."""
-    for key, group in itertools.groupby(pairs, by_key):
+    before = None
+    for number, (key, group) in enumerate(itertools.groupby(pairs, by_key)):
+        if number and not before < key:  # sorting has then not brought equal keys together
+            raise InputError(f"the keys {before!r} and {key!r} have no order; NaN and sets cannot be keys")
+        before = key
         yield key, (value for _, value in group)

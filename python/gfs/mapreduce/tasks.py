@@ -9,11 +9,15 @@ from __future__ import annotations
 import bisect
 import contextlib
 import dataclasses
+import datetime
+import enum
 import functools
 import itertools
+import numbers
 import operator
 import os
 import socket
+import sys
 import time
 import traceback
 import zlib
@@ -347,6 +351,24 @@ def _combined(job: Job, mapped: _Mapped) -> Iterator[list]:
     yield kept
 
 
+def _key_text(key: Any) -> str:
+    """Equal for equal keys, in every process. So all objects of a class that we do not know share one text."""
+    if isinstance(key, str):
+        return key
+    if isinstance(key, numbers.Number):
+        return str(hash(key)) if key == key else "nan"
+    if isinstance(key, (tuple, list)):
+        return ",".join(map(_key_text, key))
+    if isinstance(key, (bytes, bytearray)):
+        return key.hex()
+    if dataclasses.is_dataclass(key):
+        return _key_text([getattr(key, field.name) for field in dataclasses.fields(key) if field.compare])
+    if isinstance(key, datetime.datetime) and key.tzinfo:
+        return str(round(key.timestamp()))
+    is_standard = type(key).__module__.partition(".")[0] in sys.stdlib_module_names
+    return str(key) if is_standard or isinstance(key, (datetime.date, enum.Enum)) else ""
+
+
 def partitioner(plan: Plan) -> Callable[[Any], int]:
     """Which reduce task a key belongs to: the same in every process."""
     if plan.cuts is not None:
@@ -354,10 +376,11 @@ def partitioner(plan: Plan) -> Callable[[Any], int]:
     count = plan.reducers
     if count == 1:
         return lambda key: 0
+    text_of = _key_text if plan.id else repr  # a job that is resumed keeps its partitions
 
     def hashed(key: Any) -> int:
         data = key if isinstance(key, bytes) else \
-            (key if isinstance(key, str) else repr(key)).encode("utf-8", "surrogateescape")
+            (key if isinstance(key, str) else text_of(key)).encode("utf-8", "surrogateescape")
         return zlib.crc32(data) % count
     return hashed
 
