@@ -3,6 +3,7 @@ test_mapreduce_dask.py."""
 
 import asyncio
 import dataclasses
+import gzip
 import json
 import operator
 import os
@@ -531,3 +532,31 @@ def test_keys_without_an_order_fail_the_job(fs):
     fs.write("/f", b"2\n1\nnan\n2\n1\n")
     with pytest.raises(JobError, match="have no order"):
         Job(lambda path, line: [(float(line), 1)], total_of_good).run("/f", "/out", local=True)
+
+
+def test_no_record_is_left_out(fs):
+    fs.append("/log", b"one")
+    fs.append("/log", b"")
+    fs.write("/sparse", b"x" * 1024, chunk_size=MIB)
+    fs.truncate("/sparse", 3 * MIB)
+    for path, form, records in (("/log", Records(), 2), ("/sparse", Fixed(1024), 3072)):
+        assert Job(lambda path, record: (), input=form).run(path, f"{path}.out", local=True).records == records
+
+
+def test_links_in_the_input_add_each_file_once(fs):
+    fs.mkdir("/in")
+    fs.write("/in/monday", b"inside\n")
+    fs.write("/elsewhere", b"outside\n")
+    for name, target in (("latest", "monday"), ("more", "../elsewhere"), ("loop", "."), ("broken", "none")):
+        fs.symlink(target, f"/in/{name}")
+    Job(identity).run("/in", "/out", local=True)
+    assert output(fs, "/out") == b"inside\noutside\n"
+
+
+def test_text_from_windows_and_compressed_text(fs):
+    fs.mkdir("/in")
+    fs.write("/in/windows", b"\xef\xbb\xbfsame\r\nsame\r\n")
+    fs.write("/in/packed.gz", gzip.compress(b"same\n" * 300_000, 0), chunk_size=MIB)
+    fs.write("/in/misnamed.gz", b"same\n")
+    Job(lambda path, line: [(line, 1)], total_of_good, fold=operator.add).run("/in", "/out", local=True)
+    assert output(fs, "/out") == b"same\t300003\n"

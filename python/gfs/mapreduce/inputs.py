@@ -7,15 +7,18 @@ begins there, and reads the last one to its end, in the next chunk if need be. S
 from __future__ import annotations
 
 import dataclasses
+import importlib
+import posixpath
 from typing import Any, Iterator
 
 from ..client import Client
-from ..file import RawFile
+from ..file import RECORD_HEADER_BYTES, RawFile
 from ..values import Attr, ReplicaState
 
 BLOCK_BYTES = 4 << 20
 LINE_MAX_BYTES = 64 << 20
 PART_FILES_MAX = 10_000  # small ones that share a part
+_COMPRESSED = {".gz": (b"\x1f\x8b", "gzip"), ".bz2": (b"BZh", "bz2"), ".xz": (b"\xfd7zXZ", "lzma")}
 
 
 class InputError(Exception):
@@ -56,16 +59,32 @@ def file_state(attr: Attr) -> tuple:
 
 # ---- cutting ----------------------------------------------------------------------------------------
 def input_files(client: Client, inputs: list[str]) -> Iterator[tuple[str, Attr]]:
-    """The files meant; below a directory those whose names do not begin with . or _"""
+    """The files meant; below a directory those whose names do not begin with . or _
+    Links come last, and add what is not among the inputs already."""
+    seen: set[int] = set()
+    links: list[str] = []
+
+    def visit(path: str, attr: Attr, is_linked: bool) -> Iterator[tuple[str, Attr]]:
+        if attr.is_symlink:
+            links.append(path)
+        elif not attr.is_special and not (is_linked and attr.inode in seen):
+            seen.add(attr.inode)
+            if not attr.is_dir:
+                yield path, attr
+                return
+            for entry in client.scandir(path):
+                if not entry.name.startswith((".", "_")):
+                    yield from visit(f"{path.rstrip('/')}/{entry.name}", entry.attr, is_linked)
     for path in inputs:
-        attr = client.stat(path)
-        if not attr.is_dir:
-            yield path, attr
+        yield from visit(path, client.stat(path), False)
+    for link in links:
+        try:
+            path = client.realpath(link)
+        except FileNotFoundError:
+            if link in inputs:
+                raise
             continue
-        for entry in client.scandir(path):
-            if not entry.name.startswith((".", "_")) and not entry.attr.is_special:
-                below = f"{path.rstrip('/')}/{entry.name}"
-                yield from input_files(client, [below]) if entry.attr.is_dir else [(below, entry.attr)]
+        yield from visit(path, client.stat(path), True)
 
 
 def cut(client: Client, inputs: list[str]) -> list[Part]:
@@ -76,13 +95,10 @@ def cut(client: Client, inputs: list[str]) -> list[Part]:
         if attr.size_bytes == 0:
             continue
         state = file_state(attr)
-        for chunk in client.chunks(path):
-            begin = chunk.index * attr.chunk_size_bytes
-            end = min(begin + attr.chunk_size_bytes, attr.size_bytes)
-            if begin >= end:
-                continue
-            piece = Piece(path, begin, end, state)
-            servers = frozenset(replica.addr for replica in chunk.replicas
+        replicas = {chunk.index: chunk.replicas for chunk in client.chunks(path)}  # a last hole has none
+        for index, begin in enumerate(range(0, attr.size_bytes, attr.chunk_size_bytes)):
+            piece = Piece(path, begin, min(begin + attr.chunk_size_bytes, attr.size_bytes), state)
+            servers = frozenset(replica.addr for replica in replicas.get(index, ())
                                 if replica.state == ReplicaState.OK)
             if attr.size_bytes > attr.chunk_size_bytes // 2 or not servers:
                 parts.append(Part([piece], servers))
@@ -115,12 +131,14 @@ class Lines(Format):
 
 
 class Text(Format):
-    """Lines as text. Bytes that are not UTF-8 come through as surrogates, and are written back as they
-    were."""
+    """Lines as text, without LF or CR LF and without a byte order mark. Bytes that are not UTF-8 come
+    through as surrogates, and are written back as they were."""
 
     def batches(self, file: RawFile, begin: int, end: int) -> Iterator[list[str]]:
+        encoding = "utf-8" if begin else "utf-8-sig"
         for block in _whole_lines(file, begin, end):
-            yield block.removesuffix(b"\n").decode("utf-8", "surrogateescape").split("\n")
+            yield block.replace(b"\r\n", b"\n").removesuffix(b"\n").decode(encoding, "surrogateescape").split("\n")
+            encoding = "utf-8"
 
 
 class Fixed(Format):
@@ -151,7 +169,7 @@ class Records(Format):
     def batches(self, file: RawFile, begin: int, end: int) -> Iterator[list[bytes]]:
         batch: list[bytes] = []
         for record in file.records(begin):
-            if record.end - len(record.data) >= end:
+            if record.end - len(record.data) - RECORD_HEADER_BYTES >= end:
                 break
             batch.append(record.data)
             if len(batch) == 1000:
@@ -162,7 +180,16 @@ class Records(Format):
 
 
 def _whole_lines(file: RawFile, begin: int, end: int) -> Iterator[bytes]:
-    """Blocks of whole lines: those that begin in [begin, end)."""
+    """Blocks of whole lines: those that begin in [begin, end). A compressed file is all in its first part."""
+    magic, module = _COMPRESSED.get(posixpath.splitext(file.name)[1], (b"", ""))
+    if module and file.pread(len(magic), 0) == magic:
+        with importlib.import_module(module).open(file) as text:
+            while begin == 0 and (block := text.read(BLOCK_BYTES)):
+                rest = text.readline(LINE_MAX_BYTES)
+                if len(rest) == LINE_MAX_BYTES:
+                    raise InputError(f"{file.name}: a line of more than {LINE_MAX_BYTES >> 20} MiB: is it text?")
+                yield block + rest
+        return
     at = max(0, begin - 1)  # the byte before tells whether a line begins here
     inside = begin > 0  # a line of the part before
     rest = b""
