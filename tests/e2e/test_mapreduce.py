@@ -560,3 +560,17 @@ def test_text_from_windows_and_compressed_text(fs):
     fs.write("/in/misnamed.gz", b"same\n")
     Job(lambda path, line: [(line, 1)], total_of_good, fold=operator.add).run("/in", "/out", local=True)
     assert output(fs, "/out") == b"same\t300003\n"
+
+
+def test_a_resumed_job_has_the_same_input_and_reports_earlier_skips(fs):
+    fs.write("/f", b"one\nbad\n")
+    job = Job(picky, reducers=2, skip_records=1)
+    for path in ("/out", "/stale"):
+        with pytest.raises(JobError):
+            dataclasses.replace(job, output=lambda key, value: 1 / 0).run("/f", path, local=True)
+    assert len(job.run("/f", "/out", local=True, resume=True).skipped) == 1
+    with pytest.raises(JobError, match="another total_order"):
+        dataclasses.replace(job, total_order=True).run("/f", "/stale", local=True, resume=True)
+    fs.write("/f", b"one\nmended\n")
+    with pytest.raises(JobError, match="/f was changed since the job began"):
+        job.run("/f", "/stale", local=True, resume=True)

@@ -121,10 +121,16 @@ class Driver:
                     state.done = True
                     self.report.resumed += 1
         if "counters" in runs:
+            skipped = {}
             for record in self.client.records(self._counters_path):
-                kind, index, counters = pickle.loads(record.data)
-                if (self.maps if kind == "map" else self.reduces)[index].done:
-                    self._count_up(kind, index, counters)
+                kind, index, kept = pickle.loads(record.data)
+                if not (self.maps if kind == "map" else self.reduces)[index].done:
+                    continue
+                if isinstance(kept, Counter):
+                    self._count_up(kind, index, kept)
+                else:
+                    skipped[kind, index, kept[0]] = kept[1]
+            self.report.skipped += skipped.values()
 
     def _view(self) -> dict[str, Any]:
         """How the job stands, for its page."""
@@ -293,11 +299,12 @@ class Driver:
         self.report.counters += counters
         self._counted[kind, index] = counters
 
-    def _keep(self, kind: str, index: int, counters: Counter) -> None:
+    def _keep(self, kind: str, index: int, kept: Counter | tuple[int, str]) -> None:
+        """For the report of a later run: a task's counters, or the number and text of a skipped record."""
         with contextlib.suppress(GfsError):  # the result does not depend on it
             if self._kept is None:
                 self._kept = self.client.open_raw(self._counters_path, OpenFlags.WRITE | OpenFlags.CREATE)
-            self._kept.append(pickle.dumps((kind, index, counters)))
+            self._kept.append(pickle.dumps((kind, index, kept)))
 
     @property
     def _counters_path(self) -> str:
@@ -316,6 +323,7 @@ class Driver:
             if error.number is None or len(self.report.skipped) >= self.skip_records:
                 raise JobError(f"{kind} task {state.index} fails on {error.text}")
             self.report.skipped.append(error.text.splitlines()[0])
+            self._keep(kind, state.index, (error.number, self.report.skipped[-1]))
             state.skip.add(error.number)
             state.tries = 0
         elif state.tries >= TRIES_MAX:

@@ -8,8 +8,9 @@ import secrets
 from typing import Any, Callable
 
 from ..client import Client, connect
+from ..values import Attr
 from .driver import Driver, JobError, Report
-from .inputs import cut
+from .inputs import cut, file_state
 from .job import Job
 from .pools import DaskPool, LocalPool
 from .status import StatusPage
@@ -68,6 +69,13 @@ def _planned(client: Client, job: Job, inputs: list[str], output: str, resume: b
         if (plan.inputs, plan.reducers) != (tuple(inputs), job.reducers):
             raise JobError(f"{output} was begun with {' '.join(plan.inputs)} and {plan.reducers} reducers: go "
                            "on with the same, or name another output")
+        if (plan.cuts is not None) != (job.total_order and job.reducers > 1):
+            raise JobError(f"{output} was begun with another total_order: go on with the same, or name another "
+                           "output")
+        pieces = [piece for part in plan.parts for piece in part.pieces if piece.begin == 0]
+        for piece, attr in zip(pieces, client.stat_many(piece.path for piece in pieces)):
+            if isinstance(attr, Attr) and file_state(attr) != piece.state:  # one that is gone may be done
+                raise JobError(f"{piece.path} was changed since the job began: remove {output}, and run it again")
         return plan
     if client.exists(output):
         raise JobError(f"{output} exists: remove it, name another one, or go on with --resume")
