@@ -19,7 +19,8 @@ import tempfile
 
 from .tasks import BadRecord, Done, Task, run_task
 
-_NUMBER = struct.Struct("<Q")
+_NUMBER = struct.Struct("<q")
+_NO_RECORD = -1
 
 
 def run_carefully(task: Task) -> Done:
@@ -27,7 +28,7 @@ def run_carefully(task: Task) -> Done:
     with tempfile.TemporaryDirectory(prefix="gfs-task-") as folder:
         noted = os.path.join(folder, "record")
         with open(noted, "wb") as file:
-            file.write(_NUMBER.pack(0))
+            file.write(_NUMBER.pack(_NO_RECORD))
         done = subprocess.run([sys.executable, "-c", f"from {__name__} import main; main()", noted],
                               input=pickle.dumps(task), stdout=subprocess.PIPE, check=False)
         if done.returncode == 0:
@@ -39,6 +40,8 @@ def run_carefully(task: Task) -> Done:
             number = _NUMBER.unpack(file.read())[0]
     how = signal.Signals(-done.returncode).name if done.returncode < 0 else \
         f"exit status {done.returncode}"
+    if number == _NO_RECORD:
+        raise BadRecord(None, f"no particular record: it ended its process outside map and reduce: {how}")
     raise BadRecord(number, f"record {number} of {task.kind} task {task.index}: it ended its process: "
                             f"{how}")
 
@@ -49,7 +52,8 @@ def main() -> None:
     os.dup2(2, 1)  # the functions may print
     task = pickle.load(sys.stdin.buffer)
     with open(sys.argv[1], "r+b") as file, mmap.mmap(file.fileno(), _NUMBER.size) as memory:
-        task = dataclasses.replace(task, note=lambda number: _NUMBER.pack_into(memory, 0, number))
+        task = dataclasses.replace(task, note=lambda number: _NUMBER.pack_into(
+            memory, 0, _NO_RECORD if number is None else number))
         try:
             result = run_task(task)
         except Exception as error:

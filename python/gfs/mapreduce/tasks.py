@@ -78,7 +78,7 @@ class Task:
     index: int
     plan: Plan | Parcel
     skip: frozenset[int] = frozenset()
-    note: Any = None  # told which record is next, see careful.py
+    note: Any = None  # told which record is in the function, see careful.py
 
 
 @dataclasses.dataclass
@@ -203,15 +203,23 @@ def _bad_record(number: int | None, name: Any, record: Any, error: BaseException
     return BadRecord(number, f"{text}\n{where}")
 
 
+def _noted(note: Callable, number: int, function: Callable, unit: tuple) -> Iterator:
+    """function(*unit). Its number is noted only while it runs, and not while its pairs are used."""
+    note(number)
+    for pair in function(*unit):
+        note(None)
+        yield pair
+        note(number)
+    note(None)
+
+
 def _guarded(task: Task, function: Callable, units: Iterator[tuple]) -> Iterator:
     """function(*unit) for each; says on which one it failed, leaves out those to be skipped."""
     for number, unit in enumerate(units):
         if number in task.skip:
             continue
-        if task.note:
-            task.note(number)
         try:
-            yield from function(*unit)
+            yield from _noted(task.note, number, function, unit) if task.note else function(*unit)
         except _PASSED_ON:
             raise
         except Exception as error:
