@@ -7,6 +7,7 @@ import gzip
 import json
 import operator
 import os
+import pathlib
 import queue
 import random
 import subprocess
@@ -15,6 +16,7 @@ import urllib.request
 from collections import Counter
 from types import SimpleNamespace
 
+import numpy
 import pytest
 
 from cluster import MIB
@@ -590,3 +592,21 @@ def test_only_a_crash_inside_map_blames_a_record(fs, monkeypatch, job, number):
     with pytest.raises(BadRecord, match="exit status 3") as crash:
         run_carefully(Task("map", 0, parcel.send(fs, plan)))
     assert crash.value.number == number
+
+
+def test_counters_of_any_sign_and_type(fs):
+    def booking(path, line):
+        count("balance", numpy.int64(line))
+        count(("errors", "parse"), 0)
+        return ()
+    fs.write("/f", b"2\n-7\n")
+    Job(booking).run("/f", "/out", local=True)
+    assert json.loads(fs.read("/out/_SUCCESS"))["counters"] == {"balance": -5, "('errors', 'parse')": 0}
+
+
+def test_path_objects_and_a_write_once_output(fs):
+    fs.write("/f", b"one\n")
+    fs.mkdir("/worm")
+    fs.set_policy("/worm", retain_s=3600)
+    Job(identity).run(pathlib.PurePath("/f"), pathlib.PurePath("/worm/out"), local=True)
+    assert output(fs, "/worm/out") == b"one\n"

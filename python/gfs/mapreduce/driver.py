@@ -66,7 +66,8 @@ class Report:
     counters: Counter = dataclasses.field(default_factory=Counter)
 
     def json(self) -> str:
-        return json.dumps({**vars(self), "counters": dict(self.counters)})
+        counters = {str(name): number for name, number in self.counters.items()}
+        return json.dumps({**vars(self), "counters": counters}, default=lambda number: number.item())  # NumPy's
 
 
 @dataclasses.dataclass
@@ -295,8 +296,8 @@ class Driver:
 
     def _count_up(self, kind: str, index: int, counters: Counter) -> None:
         """In place of what an earlier run of the task counted."""
-        self.report.counters -= self._counted.get((kind, index), Counter())
-        self.report.counters += counters
+        self.report.counters.subtract(self._counted.get((kind, index), ()))
+        self.report.counters.update(counters)
         self._counted[kind, index] = counters
 
     def _keep(self, kind: str, index: int, kept: Counter | tuple[int, str]) -> None:

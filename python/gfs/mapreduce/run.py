@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 import pickle
 import secrets
 from typing import Any, Callable
@@ -27,12 +28,13 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
     the tasks that it had done. `say` is told of progress. Raises JobError, PoolError or an OSError.
     """
     say = say or (lambda text: None)
-    output = output.rstrip("/")
+    output = os.fspath(output).rstrip("/")
+    inputs = [os.fspath(one) for one in ([inputs] if isinstance(inputs, (str, os.PathLike)) else inputs)]
     if workers < 1 or job.reducers < 0:
         raise JobError(f"{workers} workers, {job.reducers} reducers: at least one worker, and no less than 0 "
                        "reducers")
     with connect(master) as client:
-        plan = _planned(client, job, [inputs] if isinstance(inputs, str) else inputs, output, resume)
+        plan = _planned(client, job, inputs, output, resume)
         say(f"{len(plan.parts)} map tasks over {sum(part.size for part in plan.parts) / 1e6:.0f} MB, "
             f"{plan.reducers} reduce tasks")
         pool: Any = LocalPool(client.master) if local else DaskPool(client.master, scheduler, workers)
@@ -54,7 +56,10 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
             pool.close()
         plan.check_output(client)
         client.write(plan.success_path, report.json().encode())
-        client.remove_tree_now(f"{output}/.job")
+        try:
+            client.remove_tree_now(f"{output}/.job")
+        except PermissionError as error:  # as in a write-once directory
+            say(f"the intermediate files stay: {error.strerror}")
         return report
 
 
