@@ -9,7 +9,7 @@ from __future__ import annotations
 import dis
 import sys
 
-_HANDLER_ENDS = {"RERAISE": True, "RAISE_VARARGS": True, "POP_EXCEPT": False}
+_HANDLER_ENDS = ("RERAISE", "RAISE_VARARGS", "POP_EXCEPT")
 
 
 def current() -> BaseException | None:
@@ -20,13 +20,23 @@ def is_failing(known: BaseException | None) -> bool:
     """Whether an exception other than `known` is on its way to the caller.
 
     That is so while it leaves a `with` block, in a `finally` clause, and in an `except` clause that
-    goes on to raise. A clause that ends normally has dealt with the exception.
+    always raises. A clause that can end normally has dealt with the exception.
     """
     error = current()
     if error is None or error is known or error.__traceback__ is None:
         return False
     handler = error.__traceback__.tb_frame
-    for instruction in dis.get_instructions(handler.f_code):
-        if instruction.offset > handler.f_lasti and instruction.opname in _HANDLER_ENDS:
-            return _HANDLER_ENDS[instruction.opname]
-    return True
+    code = list(dis.get_instructions(handler.f_code))
+    index_of = {instruction.offset: index for index, instruction in enumerate(code)}
+    waiting = [sum(instruction.offset <= handler.f_lasti for instruction in code)]
+    reached: dict[int, str] = {}
+    while waiting:
+        index = waiting.pop()
+        if index in reached or index == len(code):
+            continue
+        name = reached[index] = code[index].opname
+        if code[index].opcode in dis.hasjrel:
+            waiting.append(index_of[code[index].argval])
+        if name not in _HANDLER_ENDS and not name.startswith(("JUMP_FORWARD", "JUMP_BACKWARD", "RETURN_")):
+            waiting.append(index + 1)
+    return "RERAISE" in reached.values() or "POP_EXCEPT" not in reached.values()

@@ -90,6 +90,18 @@ def test_a_handled_exception_discards_nothing(fs, url):
                                                 "/report": b"report, more"}
 
 
+def test_a_raise_that_is_not_reached_discards_nothing(fs):
+    file = fs.open("/f", "wb")
+    try:
+        file.write(b"all")
+        raise EOFError
+    except EOFError as error:
+        file.close()
+        if error.args:
+            raise
+    assert fs.cat_file("/f") == b"all"
+
+
 def test_a_transaction_leaves_out_a_failed_file(fs):
     with fs.transaction:
         with contextlib.suppress(KeyError), fs.open("/failed", "wb"):
