@@ -45,6 +45,11 @@ def glob(fs: Any, pattern: str, maxdepth: int | None = None) -> dict[str, dict]:
             if regex.fullmatch(name) and (info["type"] == "directory" or not pattern.endswith("/"))}
 
 
+def _is_pattern(fs: Any, path: str) -> bool:
+    """A name that exists means itself."""
+    return bool(_SPECIAL.search(path)) and not fs.exists(path)
+
+
 def expand(fs: Any, paths: Any, recursive: bool = False, maxdepth: int | None = None) -> dict[str, dict]:
     """The names that paths and patterns stand for, in order, with their infos; {} where none was needed."""
     if maxdepth is not None and maxdepth < 1:
@@ -54,7 +59,7 @@ def expand(fs: Any, paths: Any, recursive: bool = False, maxdepth: int | None = 
     for one in [paths] if isinstance(paths, str) else paths:
         one = stringify_path(one)
         name, depth = fs._strip_protocol(one), maxdepth
-        if _SPECIAL.search(name):
+        if _is_pattern(fs, name):
             matches = glob(fs, one, maxdepth)
             depth = maxdepth and maxdepth - 1
         else:
@@ -102,7 +107,7 @@ def transfers(fs: Any, source: Any, other: Any, target: Any, recursive: bool,
     if not names:
         return []
     base = fs._strip_protocol(source)
-    if _SPECIAL.search(base):
+    if _is_pattern(fs, base):
         base = posixpath.commonpath(names)
         keeps_name = len(names) == 1
     else:

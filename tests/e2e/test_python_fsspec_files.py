@@ -229,3 +229,12 @@ def test_two_writers_in_mode_a(fs):
         first.write(b"one\n")
         last.write(b"two\n")
     assert fs.cat_file("/log") == b"one\ntwo\n"
+
+
+def test_a_name_that_exists_is_no_pattern(fs, folder):
+    fs.pipe({"/a[1]": b"meant", "/a1": b"other"})
+    assert fs.cat("/a[1]") == b"meant"
+    fs.get("/a[1]", f"{folder}/b[2]")
+    fs.put(f"{folder}/b[2]", "/")
+    fs.rm("/a[1]")
+    assert fs.cat("/*") == {"/a1": b"other", "/b[2]": b"meant"}
