@@ -73,12 +73,22 @@ def expand(fs: Any, paths: Any, recursive: bool = False, maxdepth: int | None = 
     return dict(sorted(found.items()))
 
 
+def _check_listed(fs: Any, found: dict[str, dict]) -> None:
+    """`find` shows a directory that may not be read as empty. This raises its error."""
+    parents = {posixpath.dirname(name) for name in found}
+    for name, info in found.items():
+        if name not in parents and (info["type"] == "directory" if info else fs.isdir(name)):
+            fs.ls(name)
+
+
 def _from_list(fs: Any, sources: list, directory: str, recursive: bool,
                maxdepth: int | None) -> list[tuple[str, str]]:
     """Each goes into the directory under its own name, with what is below it."""
     pairs = {}
     for root in [root for one in sources for root in expand(fs, one)]:
-        below = fs.find(root, maxdepth=maxdepth, withdirs=True) if recursive else []
+        below = fs.find(root, maxdepth=maxdepth, withdirs=True, detail=True) if recursive else {}
+        if recursive and maxdepth is None:
+            _check_listed(fs, {root: {}, **below})
         for name in sorted({root, *below}):
             target = f"{directory}/{posixpath.basename(root)}{name[len(root):]}"
             if pairs.setdefault(target, name) != name:
@@ -104,6 +114,8 @@ def transfers(fs: Any, source: Any, other: Any, target: Any, recursive: bool,
     if not recursive or maxdepth is not None:
         names = [name for name, info in found.items()
                  if not (info["type"] == "directory" if info else fs.isdir(name))]
+    else:
+        _check_listed(fs, found)
     if not names:
         return []
     base = fs._strip_protocol(source)

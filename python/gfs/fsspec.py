@@ -15,7 +15,7 @@ URL of another cluster raises ValueError.
 - `auto_mkdir`, which creates parent directories, is on by default only for URLs.
 - `copy` makes a snapshot. `mv` and `rm(recursive=True)` are atomic for one path.
 - `get` and `put` copy only contents, but `get` also recreates symbolic links. `get` replaces a
-  local file only when the copy is complete, and `put` fails if its source changes.
+  local file only when the copy is complete. Both fail if their source changes.
 - `open` follows no symbolic links. `info` gives them the type `link`, and special files the type
   `other`. Its `blocksize` is the chunk size.
 - `checksum` and `ukey` derive from SHA-256.
@@ -548,6 +548,10 @@ class GFSFileSystem(AbstractFileSystem):
             with (contextlib.nullcontext(outfile) if outfile is not None else
                   _local_files.replacement(os.fspath(lpath), attr.mode & 0o777, root)) as target:
                 _copy(source, target, callback)
+                now = source.stat()  # one that has only grown is fine
+                if source.tell() < attr.size_bytes or \
+                        now.size_bytes <= attr.size_bytes and now.mtime_ms != attr.mtime_ms:
+                    raise OSError(errno.EAGAIN, "the file changed while it was read", rpath)
 
     def cat_ranges(self, paths: list, starts: Any, ends: Any, max_gap: int | None = None,
                    on_error: str = "return", **kwargs: Any) -> list:

@@ -1,6 +1,7 @@
 """gfs:// files that fail, are cached or pickled, or are on several clusters."""
 
 import contextlib
+import errno
 import gzip
 import os
 import pathlib
@@ -16,6 +17,7 @@ from daemon import ROOT
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
 
+from gfs import errors  # noqa: E402
 from gfs.fsspec import GFSFileSystem  # noqa: E402
 
 fsspec.register_implementation("gfs", GFSFileSystem, clobber=True)
@@ -238,3 +240,31 @@ def test_a_name_that_exists_is_no_pattern(fs, folder):
     fs.put(f"{folder}/b[2]", "/")
     fs.rm("/a[1]")
     assert fs.cat("/*") == {"/a1": b"other", "/b[2]": b"meant"}
+
+
+def test_get_notices_a_truncated_source(fs, folder):
+    class Truncating(Callback):
+        def relative_update(self, inc=1):
+            fs.client.truncate("/f", 0)
+
+    local = pathlib.Path(folder, "f")
+    local.write_bytes(b"local")
+    fs.pipe_file("/f", b"A" * 16 * MIB)
+    with pytest.raises(OSError, match="changed while it was read"):
+        fs.get_file("/f", local, callback=Truncating())
+    assert local.read_bytes() == b"local"
+
+
+def test_an_unreadable_directory_is_not_copied_as_empty(fs, folder, monkeypatch):
+    fs.makedirs("/d/closed")
+    fs.pipe_file("/d/closed/f", b"x")
+    scandir = fs.client.scandir
+
+    def refusing(path):
+        if path == "/d/closed":
+            raise errors.make("ACCESS", errno.EACCES, "permission denied", False)
+        return scandir(path)
+    monkeypatch.setattr(fs.client, "scandir", refusing)
+    for source in ("/d", ["/d"], "/d/closed"):
+        with pytest.raises(PermissionError):
+            fs.get(source, f"{folder}/copy", recursive=True)
