@@ -29,7 +29,8 @@ struct gfs_caller {
     uint32_t gid;
     const uint32_t *groups; /* supplementary */
     size_t group_count;
-    /* For the events of an S3 request: "OPERATION REQUEST_ID ADDRESS USER". May be NULL. */
+    /* For the events of an S3 request: "OPERATION REQUEST_ID ADDRESS USER", and optionally a space
+     * and the client's User-Agent. May be NULL. */
     const char *origin;
 };
 

@@ -10,6 +10,7 @@
 #define NOTIFICATION_RULES_MAX_BYTES (16U << 10)
 #define NOTIFICATION_ID_MAX_BYTES    255U
 #define NOTIFICATION_EXPIRY          "LifecycleExpiration" /* as an event's operation */
+#define NOTIFICATION_AGENT_MAX_BYTES 255
 #define WEBHOOKS_MAX                 32U
 /* A gateway ends its requests to a webhook within this time after it has renewed its claim. */
 #define WEBHOOK_CLAIM_MS 15000U

@@ -368,6 +368,19 @@ def test_a_rule_for_reads_is_accepted(hook):
     hook.subscribe({"Events": ["s3:ObjectAccessed:*"]}, {"Events": ["s3:ObjectAccessed:Get"]})
 
 
+def test_events_for_minio_name_the_program_that_made_them(site, hook):
+    hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
+    agents = ['MinIO (linux; amd64) mc-mirror:one/"2"', "long" * 100]
+    for method, agent in zip(("PUT", "DELETE"), agents):
+        target = f"/{hook.bucket}/k"
+        with contextlib.closing(site.gateway.connect()) as connection:
+            connection.request(method, target, headers={
+                **site.gateway.sign(site.owner_key, method, target), "User-Agent": agent})
+            assert connection.getresponse().status < 300
+    site.put_bytes(b"1", f"{hook.top}/file")
+    assert [one["source"]["userAgent"] for one in hook.take(3)] == [agents[0], agents[1][:255], ""]
+
+
 def test_events_for_minio_have_the_metadata_that_their_reader_may_see(site, hook):
     hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
     user, _ = site.user()

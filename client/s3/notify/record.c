@@ -96,7 +96,8 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
     put(out, "},\"responseElements\":{\"x-amz-id-2\":\"\",\"x-amz-request-id\":", event->request_id,
         "");
     if (target->is_minio) {
-        put(out, "},\"source\":{\"port\":\"\",\"userAgent\":\"\",\"host\":", address, "");
+        put(out, "},\"source\":{\"port\":\"\",\"userAgent\":", event->user_agent, "");
+        put(out, ",\"host\":", address, "");
     }
     put(out, "},\"s3\":{\"s3SchemaVersion\":\"1.0\",\"configurationId\":", target->rule, "");
     put(out, ",\"bucket\":{\"name\":", bucket, "");

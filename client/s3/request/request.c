@@ -11,6 +11,7 @@
 #include "client/s3/base/s3_base.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
+#include "common/objects/objects.h"
 #include "gfs_msg.h"
 
 struct cleanup {
@@ -383,7 +384,10 @@ void response_stream(struct request *request, uint64_t len_bytes, response_sourc
 void request_set_origin(struct request *request, const char *operation)
 {
     const char *user = request->principal.user;
+    const char *agent = request_header(request, "user-agent");
+    bool is_read = strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
     request->principal.caller.origin =
-        request_printf(request, "%s %s %s %s", operation, request->id, request->client_address,
-                       user != NULL ? user : IAM_ANONYMOUS);
+        request_printf(request, "%s %s %s %s %.*s", operation, request->id, request->client_address,
+                       user != NULL ? user : IAM_ANONYMOUS, NOTIFICATION_AGENT_MAX_BYTES,
+                       agent != NULL && !is_read ? agent : "");
 }

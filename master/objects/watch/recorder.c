@@ -98,8 +98,8 @@ static bool postpone(const struct flush *flush, const struct change_note *note, 
         pending->since_ms = flush->batch->now_ms;
     }
     pending->written_ms = flush->batch->now_ms;
-    if (note->actor.user[0] != '\0') {
-        pending->actor = note->actor;
+    if (note->actor.client.user[0] != '\0') {
+        pending->writer = note->actor.client;
     }
     return true;
 }
@@ -309,10 +309,11 @@ static void emit_filled(const struct flush *flush, Gfs__ChangeEvent event,
         version_id_format(identity.id, version);
         event.version = event.is_versioned && has_version ? version : event.version;
     }
-    event.user = (char *)actor->user;
-    event.address = (char *)actor->address;
+    event.user = (char *)actor->client.user;
+    event.address = (char *)actor->client.address;
     event.operation = (char *)actor->operation;
     event.request_id = (char *)actor->request_id;
+    event.user_agent = (char *)actor->user_agent;
     recorder->emit(recorder->arg, flush->batch, &event);
 }
 
@@ -366,7 +367,7 @@ static void complete(const struct flush *flush, struct change_pending *take_pend
     if (file != NULL) {
         emit_for_names(flush, file,
                        event_of(file, take_pending->is_new ? KIND(CREATED) : KIND(MODIFIED)),
-                       &take_pending->actor);
+                       &(struct change_actor){.client = take_pending->writer});
     }
     drop_pending(flush, take_pending);
 }
@@ -386,7 +387,8 @@ static void emit_for_name(const struct flush *flush, const struct change_note *n
         if (event.kind == KIND(REMOVED) || !recorder->has_writer(recorder->arg, event.inode)) {
             Gfs__ChangeEvent created = event;
             created.kind = KIND(CREATED);
-            emit(flush, created, note->place, &pending->actor, true);
+            emit(flush, created, note->place, &(struct change_actor){.client = pending->writer},
+                 true);
             /* The name that is left after a removal has not been announced. */
             if (event.kind == KIND(MOVED_FROM) && file != NULL && !file->has_links) {
                 drop_pending(flush, pending);

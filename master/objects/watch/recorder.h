@@ -20,9 +20,14 @@
 /* A tree with more inodes gets one event when it is moved, copied, restored or removed. */
 #define RECORDER_TREE_MAX 2000U
 
+struct change_client {
+    char user[AUTH_NAME_BYTES], address[48];
+};
+
 /* The request behind a change. Zeroed: the master itself, or a chunkserver. */
 struct change_actor {
-    char user[AUTH_NAME_BYTES], address[48], operation[32], request_id[24];
+    struct change_client client;
+    char operation[32], request_id[24], user_agent[NOTIFICATION_AGENT_MAX_BYTES + 1];
     bool creates_file; /* whose data comes later */
     bool publishes;
     bool restores; /* which leaves no delete markers */
@@ -34,7 +39,7 @@ struct change_pending {
     uint64_t inode;
     bool is_new;
     int64_t since_ms, written_ms;
-    struct change_actor actor;
+    struct change_client writer;
     UT_hash_handle hh;
 };
 

@@ -69,16 +69,19 @@ static void name_actor(struct service *service, const struct request *request,
     const Gfs__Caller *caller = request->context != NULL ? request->context->caller : NULL;
     const struct auth_subject *peer = rpc_conn_subject(request->rpc->conn);
     const char *addr = rpc_conn_peer_addr(request->rpc->conn), *port = strrchr(addr, ':');
-    if (caller != NULL && sscanf(caller->origin, "%31s %23s %47s %64s", actor->operation,
-                                 actor->request_id, actor->address, actor->user) == 4) {
+    struct change_client *client = &actor->client;
+    static_assert(sizeof(actor->user_agent) == 256);
+    if (caller != NULL &&
+        sscanf(caller->origin, "%31s %23s %47s %64s %255[^\n]", actor->operation, actor->request_id,
+               client->address, client->user, actor->user_agent) >= 4) {
         return;
     }
-    (void)snprintf(actor->address, sizeof(actor->address), "%.*s",
+    (void)snprintf(client->address, sizeof(client->address), "%.*s",
                    port != NULL ? (int)(port - addr) : 0, addr);
     if (caller != NULL) {
-        COPY_TEXT(actor->user, service_ca_user_name(service, caller->uid));
+        COPY_TEXT(client->user, service_ca_user_name(service, caller->uid));
     } else if (peer == NULL || peer->role != AUTH_ROLE_CHUNKSERVER) { /* it reports appends */
-        COPY_TEXT(actor->user, rpc_conn_peer_user(request->rpc->conn));
+        COPY_TEXT(client->user, rpc_conn_peer_user(request->rpc->conn));
     }
 }
 
