@@ -29,6 +29,7 @@ def site():
 @contextlib.contextmanager
 def mc(home, url, *args, **options):
     env = {**os.environ, "HOME": str(home), "MC_HOST_s": url.replace("//", "//dummy:dummydummy@")}
+    env["MC_HOST_t"] = env["MC_HOST_s"]  # mc takes it for another site
     with subprocess.Popen(["mc", *args], env=env, **options) as process:
         try:
             yield process
@@ -89,6 +90,30 @@ def test_events_differ_only_as_the_manual_says(site, tmp_path):
     assert [(ours["EventName",], path, theirs.get(path), ours.get(path))
             for theirs, ours in zip(*both) for path in theirs | ours
             if theirs.get(path) != ours.get(path) and path[-1] not in named] == []
+
+
+def test_mc_mirrors_both_ways_without_echoes(site, tmp_path):
+    s3, url = site.owner, site.gateway.url
+    one, other = site.bucket(), site.bucket()
+    for bucket in one, other:
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+
+    def history(bucket, key):
+        found = s3.list_object_versions(Bucket=bucket, Prefix=key)
+        return len(found.get("Versions", [])), len(found.get("DeleteMarkers", []))
+
+    wait_until(lambda: site.gateway.metric("gfs_s3_listeners") == 0, "earlier listeners have gone")
+    with mc(tmp_path / "a", url, "mirror", "--active-active", f"s/{one}", f"t/{other}"), mc(
+            tmp_path / "b", url, "mirror", "--active-active", f"t/{other}", f"s/{one}"):
+        wait_until(lambda: site.gateway.metric("gfs_s3_listeners") == 2, "both listen", 60)
+        for number in range(10):
+            s3.put_object(Bucket=one, Key="often", Body=b"%d" % number)
+        wait_until(lambda: history(other, "often") == (10, 0), "each upload is copied")
+        s3.delete_object(Bucket=one, Key="often")
+        wait_until(lambda: history(other, "often")[1] > 0, "the deletion is copied")
+        s3.put_object(Bucket=other, Key="last")
+        wait_until(lambda: history(one, "last")[0] > 0, "all that came before is handled")
+    assert history(one, "often") == (10, 1)
 
 
 def test_mc_watches_and_mirrors(site, tmp_path):

@@ -2,8 +2,10 @@
 
 import contextlib
 import ipaddress
+import itertools
 import json
 import os
+import signal
 import socket
 import subprocess
 import threading
@@ -397,6 +399,44 @@ def test_events_for_minio_have_the_metadata_that_their_reader_may_see(site, hook
         assert record["s3"]["object"]["userMetadata"] == {"content-type": "text/x",
                                                           "X-Amz-Meta-Mm-Source": "a"}
     assert "userMetadata" not in listed["s3"]["object"]
+
+
+def test_an_event_has_the_metadata_of_its_own_upload(site, hook):
+    hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
+    site.ok("policy", "set", hook.top, "trash_s=0")
+    hook.status = 503
+    with extra_gateway(site) as gateway, listening(gateway, site.owner_key, hook.bucket) as lines:
+        gateway.proc.send_signal(signal.SIGSTOP)
+        for number in "012":
+            hook.put("k", Metadata={"n": number})
+        site.owner.delete_object(Bucket=hook.bucket, Key="k")
+        gateway.proc.send_signal(signal.SIGCONT)
+        heard = [json.loads(next(lines))["Records"][0] for _ in range(3)]
+        gateway.proc.terminate()  # it may be the one that delivers
+        gateway.proc.wait()
+    hook.status = 200
+    for records in heard, hook.take(4)[:3]:
+        assert [one["s3"]["object"].get("userMetadata") for one in records] == [
+            {"X-Amz-Meta-N": number} for number in "012"]
+
+
+@pytest.mark.parametrize("closed", ["d/k", "d"])
+def test_an_event_has_no_metadata_that_its_reader_could_not_read(site, hook, closed):
+    """Not even once a readable object has taken the key."""
+    away = unique("/away")
+    hook.put("d/k", Metadata={"n": "secret"})
+    site.ok("mv", f"{hook.top}/d", away)
+    site.ok("chown", "boss", away + closed[1:])
+    site.ok("chmod", "700", away + closed[1:])
+    hook.drain()
+    hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
+    with listening(site.gateway, site.owner_key, hook.bucket) as lines:
+        site.ok("mv", away, f"{hook.top}/d")
+        site.ok("rm", "-r", "--now", f"{hook.top}/d")
+        hook.put("d/k", Metadata={"n": "open"})
+        heard = list(itertools.takewhile(lambda line: b'"open"' not in line, lines))
+    told = json.dumps(hook.drain())
+    assert '"open"' in told and "secret" not in told + str(heard)
 
 
 @pytest.mark.parametrize("versioning", [False, True])

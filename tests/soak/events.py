@@ -110,6 +110,26 @@ def check_webhook(cluster: Any, receiver: Any, bucket: str, prefix: str) -> None
            lambda: list_objects(cluster, bucket, prefix))
 
 
+def check_descriptions(cluster: Any, receiver: Any, bucket: str, key: str) -> None:
+    """An event describes its own upload, although the key has changed before its delivery."""
+    def received() -> set[tuple[int, str, str]]:
+        records = [one["Records"][0] for one in list(receiver.messages)
+                   if one["Key"] == f"{bucket}/{key}"]
+        return {(one["s3"]["object"]["size"], one["source"]["userAgent"],
+                 one["s3"]["object"].get("contentType")) for one in records}
+
+    uploads = {(size, f"soak/{size}", f"text/{size}") for size in range(3)}
+    cluster.s3("PUT", f"/{bucket}?notification", RULES.replace(b"arn:gfs", b"arn:minio"))
+    receiver.status = 503
+    for size, agent, kind in uploads:
+        cluster.s3("PUT", f"/{bucket}/{key}", bytes(size),
+                   {"user-agent": agent, "content-type": kind})
+    receiver.status = 200
+    cluster.wait_for(lambda: len(received()) >= len(uploads), f"the events of {key} arrive")
+    if received() != uploads:
+        raise Wrong(1, f"the uploads {uploads} of {key} were announced as {received()}")
+
+
 @contextlib.contextmanager
 def webhook(cluster: Any, *buckets: str) -> Iterator[Any]:
     """A recovery may lose webhooks, so each round has its own."""
@@ -164,6 +184,7 @@ class Indexes:
                 check_reader(cluster, top, index)
             for bucket in self.BUCKETS:
                 check_webhook(cluster, receiver, bucket, self.prefix)
+            check_descriptions(cluster, receiver, "indexed", f"{self.prefix}described")
         for taken in cluster.json("snapshots", "list", self.top):
             cluster.insist("snapshots", "remove", self.top, taken["name"], done_if="no snapshot")
         cluster.remove_tree(self.top)

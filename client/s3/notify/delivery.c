@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "client/lib/admin/admin.h"
-#include "client/s3/bucket/s3_bucket.h"
 #include "common/fetch/fetch.h"
 #include "common/process/process.h"
 #include "record.h"
@@ -96,47 +95,20 @@ static bool post(const struct worker *worker, struct fetch *fetch, const char *j
     return fetch_send(fetch, &request);
 }
 
-/* As the bucket's owner. It fails only in an outage. */
-static enum s3_err find_headers(struct request *request, const Gfs__ChangeEvent *event,
-                                const struct message *message, const struct fields **ret_headers)
-{
-    const char *name = (const char *)memrchr(event->path, '/', message->bucket_bytes) + 1;
-    request->principal.caller.uid = message->target->owner;
-    request->action = IAM_LIST_BUCKET; /* the file's permissions decide */
-    request->bucket_name =
-        request_printf(request, "%.*s", (int)(event->path + message->bucket_bytes - name), name);
-    enum s3_err err = bucket_find(request, request->bucket_name, &request->bucket);
-    if (err != S3_OK) {
-        return s3_err_info(err)->status == 503 ? err : S3_OK;
-    }
-    request->principal.caller.gid = request->bucket->sharing.gid;
-    return record_find_headers(request, event, &message->notification, ret_headers);
-}
-
 /* False: it was not accepted, or there was no time to send it. */
 static bool post_event(struct sender *sender, const Gfs__ChangeEvent *event,
                        const struct message *message)
 {
     const struct worker *worker = sender->worker;
-    const struct fields *headers = NULL;
-    struct request request;
     char *json = NULL;
     size_t len_bytes = 0;
     FILE *out = open_memstream(&json, &len_bytes);
     if (out == NULL) {
         return false;
     }
-    request_init(&request, worker->delivery->gateway);
-    if (message->target->is_minio && !message->notification.is_removal &&
-        find_headers(&request, event, message, &headers) != S3_OK) {
-        sender->has_failed = true;
-        (void)snprintf(sender->fetch.error, sizeof(sender->fetch.error),
-                       "the master is too busy to look the object up");
-    }
-    record_write(out, request.gateway->options.region, event, message->bucket_bytes,
-                 &message->notification, message->target, headers);
-    request_release(&request);
-    bool is_ready = !sender->has_failed && ferror(out) == 0;
+    record_write(out, worker->delivery->gateway->options.region, event, message->bucket_bytes,
+                 &message->notification, message->target);
+    bool is_ready = ferror(out) == 0;
     is_ready &= fclose(out) == 0 && clock_now_us() / 1000 < worker->until_ms;
     sender->has_failed |= is_ready && !post(worker, &sender->fetch, json);
     free(json);

@@ -5,6 +5,7 @@
 
 #include "client/lib/admin/admin.h"
 #include "client/s3/auth/s3_auth.h"
+#include "client/s3/object/s3_object.h"
 #include "gfs_watch.h"
 #include "record.h"
 #include "rules.h"
@@ -42,34 +43,42 @@ static void fork_request(const struct request *from, struct request *ret_request
     ret_request->call.caller = &ret_request->principal.caller;
 }
 
-/* False: there is an outage, so the event must be read again. */
-static bool write_event(struct listener *listener, const struct request *page_request,
+/* The same rule as in a listing with metadata. */
+static bool sees_metadata(const struct request *page_request, const Gfs__ChangeEvent *event,
+                          const char *key)
+{
+    if (event->metadata == NULL) {
+        return false;
+    }
+    const struct listed_file file = {.key = key,
+                                     .attr = &(struct gfs_inode_attr){.inode = event->inode},
+                                     .record = event->metadata->record.data,
+                                     .record_bytes = event->metadata->record.len};
+    struct object_meta meta;
+    struct request request;
+    fork_request(page_request, &request);
+    request.call.caller = page_request->call.caller; /* for whom the master has checked the file */
+    bool sees = listed_meta_read(&request, &file, &meta);
+    request_release(&request);
+    return sees;
+}
+
+static void write_event(struct listener *listener, const struct request *request,
                         const Gfs__ChangeEvent *event, size_t bucket_bytes, FILE *out)
 {
     const Gfs__NotificationRules rules = {.n_rules = 1,
                                           .rules = &(Gfs__NotificationRule *){&listener->rule}};
-    Gfs__ChangeTarget target = {.slot = RECORD_FOR_LISTENER, .owner = page_request->bucket->uid};
+    Gfs__ChangeTarget target = {.slot = RECORD_FOR_LISTENER, .owner = request->bucket->uid};
     struct notification notification;
-    const struct fields *headers = NULL;
-    struct request request;
     if (event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED || strlen(event->path) <= bucket_bytes) {
         (void)fputs(GAP, out);
-        return true;
-    }
-    if (!notification_of(event, bucket_bytes, &notification) ||
-        !notification_match(&rules, listener->rule.webhook, &notification, &target)) {
-        return true;
-    }
-    fork_request(page_request, &request);
-    request.action = IAM_GET_OBJECT;
-    bool is_done = record_find_headers(&request, event, &notification, &headers) == S3_OK;
-    if (is_done) {
-        record_write(out, request.gateway->options.region, event, bucket_bytes, &notification,
-                     &target, headers);
+    } else if (notification_of(event, bucket_bytes, &notification) &&
+               notification_match(&rules, listener->rule.webhook, &notification, &target)) {
+        target.gets_metadata = sees_metadata(request, event, notification.key);
+        record_write(out, request->gateway->options.region, event, bucket_bytes, &notification,
+                     &target);
         (void)fputs(notification.is_tree ? GAP : "", out);
     }
-    request_release(&request);
-    return is_done;
 }
 
 static enum gfs_err read_events(struct listener *listener, struct request *request, FILE *out)
@@ -82,10 +91,7 @@ static enum gfs_err read_events(struct listener *listener, struct request *reque
     msg.context = rules_context(request, request->call.caller);
     enum gfs_err err = watch_read(request->gateway->fs, request->bucket->name, &msg, &page);
     for (size_t i = 0; err == GFS_OK && out != NULL && i < page->n_events; i++) {
-        if (!write_event(listener, request, page->events[i], page->top_bytes, out)) {
-            listener->cursor = page->events[i]->number - 1;
-            err = GFS_ERR_BUSY;
-        }
+        write_event(listener, request, page->events[i], page->top_bytes, out);
     }
     if (err == GFS_ERR_EVENTS_LOST && out != NULL && fputs(GAP, out) >= 0) {
         listener->cursor = GFS_WATCH_NOW;

@@ -31,23 +31,13 @@ static void put_key(FILE *out, const char *key, bool is_minio)
     (void)fputc('"', out);
 }
 
-enum s3_err record_find_headers(struct request *request, const Gfs__ChangeEvent *event,
-                                const struct notification *notification,
-                                const struct fields **ret_headers)
-{
-    struct object *object = NULL;
-    request->key = notification->key;
-    enum s3_err err = notification->is_removal || notification->is_tree
-                          ? S3_ERR_NO_SUCH_KEY
-                          : object_stat(request, NULL, &object);
-    bool is_same = err == S3_OK && object->attr.inode == event->inode;
-    *ret_headers = is_same && !object->meta.sse.by_customer ? &object->meta.headers : NULL;
-    return err != S3_OK && s3_err_info(err)->status == 503 ? err : S3_OK;
-}
-
 /* Clients look names up as in X-Amz-Meta-Name. */
-static void put_headers(FILE *out, const struct fields *headers)
+static void put_headers(FILE *out, ProtobufCBinaryData record)
 {
+    struct arena arena = {0};
+    struct object_meta meta;
+    object_record_unpack(&arena, &(struct gfs_inode_attr){0}, record.data, record.len, &meta, NULL);
+    const struct fields *headers = &meta.headers;
     const char *type = fields_get(headers, "content-type");
     if (type != NULL) {
         put(out, ",\"contentType\":", type, "");
@@ -62,11 +52,11 @@ static void put_headers(FILE *out, const struct fields *headers)
         free(name);
     }
     (void)fputc('}', out);
+    arena_release(&arena);
 }
 
 void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, size_t bucket_bytes,
-                  const struct notification *notification, const Gfs__ChangeTarget *target,
-                  const struct fields *headers)
+                  const struct notification *notification, const Gfs__ChangeTarget *target)
 {
     char date[TEXT_DATE_BYTES], address[64], bucket[GFS_NAME_MAX_BYTES + 2],
         *escaped = key_escape(notification->key);
@@ -114,8 +104,8 @@ void record_write(FILE *out, const char *region, const Gfs__ChangeEvent *event, 
         (void)fprintf(out, ",\"size\":%" PRIu64, event->size);
         put(out, ",\"eTag\":", event->etag, "");
     }
-    if (headers != NULL) {
-        put_headers(out, headers);
+    if (target->gets_metadata && event->metadata != NULL) {
+        put_headers(out, event->metadata->record);
     }
     if (event->version[0] != '\0') {
         put(out, ",\"versionId\":", event->version, "");

@@ -47,6 +47,14 @@ static void write_tags(FILE *out, const struct fields *tags)
     xml_close(out, "UserTags");
 }
 
+bool listed_meta_read(struct request *request, const struct listed_file *file,
+                      struct object_meta *ret_meta)
+{
+    object_record_unpack(&request->arena, file->attr, file->record, file->record_bytes, ret_meta,
+                         NULL);
+    return !ret_meta->sse.by_customer && may(request, IAM_GET_OBJECT, file, ret_meta);
+}
+
 void listed_meta_write(struct request *request, FILE *out, const struct listed_file *file)
 {
     const char *wanted = request_query(request, "metadata");
@@ -54,9 +62,7 @@ void listed_meta_write(struct request *request, FILE *out, const struct listed_f
         return;
     }
     struct object_meta meta;
-    object_record_unpack(&request->arena, file->attr, file->record, file->record_bytes, &meta,
-                         NULL);
-    if (!meta.sse.by_customer && may(request, IAM_GET_OBJECT, file, &meta)) {
+    if (listed_meta_read(request, file, &meta)) {
         write_headers(request, out, &meta.headers);
     }
     if (meta.tags.count > 0 && may(request, IAM_GET_OBJECT_TAGGING, file, &meta)) {

@@ -12,6 +12,9 @@ struct listed_file {
     size_t record_bytes;
 };
 
+/* Sets *ret_meta, and returns whether the caller may read its headers. */
+bool listed_meta_read(struct request *request, const struct listed_file *file,
+                      struct object_meta *ret_meta);
 /* If the request has metadata=true, writes what the caller may read of the metadata and tags. */
 void listed_meta_write(struct request *request, FILE *out, const struct listed_file *file);
 

@@ -6,6 +6,7 @@
 #define S3_OBJECT_MODULE_H
 
 #include "download.h"
+#include "listed_meta.h"
 #include "object.h"
 #include "object_crypt.h"
 #include "version_walk.h"

@@ -22,7 +22,7 @@ static Gfs__S3ObjectRecord *unpack(struct ns_bytes value)
                                : NULL;
 }
 
-static Gfs__S3ObjectRecord *load(const struct namespace *ns, const struct inode *file)
+Gfs__S3ObjectRecord *ns_object_record(const struct namespace *ns, const struct inode *file)
 {
     uint8_t buffer[NS_RARE_BUFFER_BYTES];
     return unpack(stored(ns, file, buffer));
@@ -58,7 +58,7 @@ struct object_identity ns_identify(const struct namespace *ns, const struct inod
 
 bool ns_has_etag(const struct namespace *ns, const struct inode *file)
 {
-    Gfs__S3ObjectRecord *record = load(ns, file);
+    Gfs__S3ObjectRecord *record = ns_object_record(ns, file);
     bool has_etag = record != NULL && record->etag[0] != '\0';
     gfs__s3_object_record__free_unpacked(record, NULL);
     return has_etag;
@@ -108,7 +108,7 @@ enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
                              const struct object_identity *identity, int64_t now_ms,
                              struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = load(ns, file);
+    Gfs__S3ObjectRecord *former = ns_object_record(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     const struct object_file described = describe(file);
@@ -121,7 +121,7 @@ enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
 enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint64_t stamp,
                                  int64_t now_ms, struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = load(ns, file);
+    Gfs__S3ObjectRecord *former = ns_object_record(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     object_record_outdate(&record, stamp);
@@ -133,7 +133,7 @@ enum gfs_err ns_identity_outdate(struct namespace *ns, struct inode *file, uint6
 enum gfs_err ns_identity_outdate_later(struct namespace *ns, struct inode *file, uint64_t stamp,
                                        int64_t now_ms, struct changes *changes)
 {
-    Gfs__S3ObjectRecord *former = load(ns, file);
+    Gfs__S3ObjectRecord *former = ns_object_record(ns, file);
     Gfs__S3ObjectRecord record =
         former != NULL ? *former : (Gfs__S3ObjectRecord)GFS__S3_OBJECT_RECORD__INIT;
     const struct object_file described = describe(file);

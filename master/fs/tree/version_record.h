@@ -6,6 +6,8 @@
 #include "common/objects/objects.h"
 #include "master/fs/inodes/inodes.h"
 
+/* The caller frees it. NULL: the file has none. */
+Gfs__S3ObjectRecord *ns_object_record(const struct namespace *ns, const struct inode *file);
 struct object_identity ns_identify(const struct namespace *ns, const struct inode *file);
 /* As if the file had this record. */
 struct object_identity ns_identify_with(const struct inode *file, struct ns_bytes record);

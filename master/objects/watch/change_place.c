@@ -231,16 +231,27 @@ void change_place_fill(struct change_place *place, Gfs__ChangeEvent *inout_event
 
 /* ---- readers ---- */
 
-static bool allows(const Gfs__ChangeRestriction *dir, const struct ns_user *user, bool is_above_top)
+static bool grants(const Gfs__ChangeRestriction *inode, const struct ns_user *user, unsigned access)
 {
     struct acl acl = {0};
-    for (; acl.count < dir->n_acl && acl.count < ACL_ENTRIES_MAX; acl.count++) {
-        acl.entries[acl.count] = dir->acl[acl.count];
+    for (; acl.count < inode->n_acl && acl.count < ACL_ENTRIES_MAX; acl.count++) {
+        acl.entries[acl.count] = inode->acl[acl.count];
     }
-    const struct ns_owner owner = {.uid = dir->uid,
-                                   .gid = dir->gid,
+    const struct ns_owner owner = {.uid = inode->uid,
+                                   .gid = inode->gid,
                                    .acl = acl.count > 0 ? &acl : NULL};
-    return ns_permissions_allow(&owner, dir->mode, user, is_above_top ? MAY_SEARCH : MAY_LIST);
+    return ns_permissions_allow(&owner, inode->mode, user, access);
+}
+
+static bool allows(const Gfs__ChangeRestriction *dir, const struct ns_user *user, bool is_above_top)
+{
+    return grants(dir, user, is_above_top ? MAY_SEARCH : MAY_LIST);
+}
+
+bool change_could_read(const Gfs__ChangeEvent *event, const struct ns_user *user)
+{
+    return event->metadata != NULL && event->metadata->permissions != NULL &&
+           grants(event->metadata->permissions, user, MAY_READ);
 }
 
 bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *user, size_t top_bytes)
@@ -366,10 +377,13 @@ bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_eve
         event->is_incomplete = true;
     }
     hide_if_closed(reader, event);
-    if (!reader->sees_all_etags && event->etag[0] != '\0') { /* it may be a digest of the data */
-        const struct inode *file = inode_find(reader->ns, event->inode);
-        event->etag = file != NULL && ns_may(reader->ns, reader->user, file, MAY_READ) ? event->etag
-                                                                                       : (char *)"";
+    const struct inode *file = event->etag[0] != '\0' ? inode_find(reader->ns, event->inode) : NULL;
+    bool can_read = file != NULL && ns_may(reader->ns, reader->user, file, MAY_READ);
+    if (!can_read && !reader->sees_all_etags) { /* it may be a digest of the data */
+        event->etag = (char *)"";
+    }
+    if (!change_could_read(event, reader->user) || (file != NULL && !can_read)) {
+        event->metadata = NULL;
     }
     return true;
 }

@@ -73,6 +73,8 @@ void change_place_fill(struct change_place *place, Gfs__ChangeEvent *inout_event
  * long. */
 bool change_was_visible(const Gfs__ChangeEvent *event, const struct ns_user *user,
                         size_t top_bytes);
+/* Whether the event has metadata, and the user could then read its file. */
+bool change_could_read(const Gfs__ChangeEvent *event, const struct ns_user *user);
 /* Turns an event that is below the reader's directory, or reaches it from above, into the one that
  * the reader gets. False: it gets none. The result may borrow the reader's path. */
 bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event);

@@ -192,12 +192,15 @@ static void emit(void *arg, const struct change_batch *batch, const Gfs__ChangeE
     if (event->is_incomplete && strcmp(event->path, "/") == 0) {
         service_rule_check_gap(arg, "/"); /* a file has too many names */
     }
+    Gfs__ChangeEvent whole = *event;
+    struct change_metadata metadata;
+    change_metadata_add(&metadata, service_ns(arg), &whole);
     ns_resolve(service_ns(arg), event->path, strlen(event->path), &at);
     if (!watch->is_handing_over && at.dir != NULL &&
         service_pairing(arg, at.dir) >= SERVICE_STANDBY) {
-        change_log_append(&watch->log, batch, *event);
+        change_log_append(&watch->log, batch, whole);
     } else {
-        webhooks_append(&watch->webhooks, &watch->log, service_ns(arg), batch, *event);
+        webhooks_append(&watch->webhooks, &watch->log, service_ns(arg), batch, whole);
     }
 }
 

@@ -110,6 +110,7 @@ static void announce(const struct tree_step *step, const Gfs__WebhookTree *tree,
 {
     struct notification notification;
     struct object_identity identity;
+    struct change_metadata metadata;
     Gfs__ChangeTarget target = GFS__CHANGE_TARGET__INIT, *targets = &target;
     event.is_incomplete = event.format == NS_FORMAT_DIR;
     if (!notification_of(&event, tree->bucket_bytes, &notification) ||
@@ -127,6 +128,9 @@ static void announce(const struct tree_step *step, const Gfs__WebhookTree *tree,
             event.size = identity.size_bytes;
         }
     }
+    change_metadata_add(&metadata, step->ns, &event);
+    target.gets_metadata =
+        target.is_minio && change_metadata_is_for_owner(step->ns, &event, tree->bucket_bytes);
     target.slot = step->record->slot;
     target.owner = tree->owner;
     event.targets = &targets;

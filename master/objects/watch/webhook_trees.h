@@ -16,7 +16,7 @@
 #define MASTER_WEBHOOK_TREES_H
 
 #include "change_log.h"
-#include "change_place.h"
+#include "change_metadata.h"
 
 /* Zeroed: none. They last until the end of one journal entry. */
 struct tree_strays {

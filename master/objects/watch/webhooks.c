@@ -213,6 +213,8 @@ void webhooks_append(struct webhooks *webhooks, struct change_log *log, const st
         target->rule = found.ids[found.count++];
         target->slot = webhook->record->slot;
         target->owner = tree.owner;
+        target->gets_metadata =
+            target->is_minio && change_metadata_is_for_owner(ns, &event, bucket_bytes);
     }
     gfs__notification_rules__free_unpacked(tree.rules, NULL);
     event.targets = found.list;
