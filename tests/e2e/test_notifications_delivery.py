@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
@@ -223,6 +224,29 @@ def test_another_gateway_takes_over_from_one_that_keeps_failing(site):
     with subscribed(site, Choosy) as hook, extra_gateway(site, "--region", "other"):
         hook.put("k")
         assert brief(hook.take(1)) == ["ObjectCreated:Put k"]
+
+
+class Flaky(Hook):
+    """Refuses the first attempt at each event."""
+
+    def __init__(self):
+        self.refused_at = {}
+        super().__init__()
+
+    def answer(self, request, body):
+        if b"Records" in body and body not in self.refused_at:
+            self.refused_at[body] = time.monotonic()
+            return 503, None
+        return super().answer(request, body)
+
+
+def test_pauses_do_not_grow_while_events_are_accepted(site):
+    with subscribed(site, Flaky) as hook:
+        for _ in range(10):
+            hook.put("k")
+        hook.take(10)
+        pauses = [b - a for a, b in itertools.pairwise(hook.refused_at.values())]
+        assert min(pauses[-3:]) < 5
 
 
 def test_a_refused_event_is_named_and_keeps_its_age(site, hook):

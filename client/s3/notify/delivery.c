@@ -259,6 +259,7 @@ static void *serve(void *arg)
 {
     struct worker *worker = arg;
     for (uint64_t wait_ms = 0; pause_ms(worker->delivery, wait_ms);) {
+        const uint64_t cursor = worker->pull.cursor;
         if (!pull(worker)) {
             wait_ms = EVENT_POLL_MS;
         } else if (worker->page->webhook == NULL) {
@@ -270,7 +271,8 @@ static void *serve(void *arg)
         } else {
             /* The pause begins with a fresh claim, and with the error reported. */
             (void)pull(worker);
-            wait_ms = min_u64(2 * wait_ms + EVENT_POLL_MS, BACKOFF_MAX_MS);
+            bool is_stuck = worker->pull.cursor == cursor; /* at the same event */
+            wait_ms = min_u64((is_stuck ? 2 * wait_ms : 0) + EVENT_POLL_MS, BACKOFF_MAX_MS);
         }
     }
     worker->pull.releases = true;
