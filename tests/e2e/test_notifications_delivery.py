@@ -261,6 +261,22 @@ def test_a_refused_event_is_named_and_keeps_its_age(site, hook):
     assert (hook.info()["skipped"], hook.info()["oldest"]) == (f"{hook.top}/odd", "")
 
 
+class Picky(Hook):
+    def answer(self, request, body):
+        return (400, None) if b'"size":0' in body else super().answer(request, body)
+
+
+def test_the_error_of_a_skipped_event_is_not_blamed_on_the_next(site):
+    with subscribed(site, Picky) as hook:
+        hook.put("k")
+        hook.put("k", Body=b"1")
+        wait_until(lambda: hook.info()["lag_s"] >= 2, "the pauses are long")
+        assert "400" in hook.info()["error"]
+        site.ok("webhook", "skip", hook.name)
+        assert hook.info()["error"] == ""
+        assert hook.take(1)[0]["s3"]["object"]["size"] == 1
+
+
 @pytest.mark.parametrize("clears", [False, True])
 def test_a_receiver_is_told_of_lost_events(site, hook, clears):
     hook.status = 503

@@ -204,6 +204,7 @@ static bool send_page(struct worker *worker)
                   worker->page->webhook->name, error != NULL ? "failing" : "ok");
     }
     snprintf(worker->error, sizeof(worker->error), "%s", error != NULL ? error : "");
+    worker->pull.error = worker->error;
     return error == NULL;
 }
 
@@ -242,7 +243,7 @@ static bool pull(struct worker *worker)
     }
     const ProtobufCBinaryData token =
         worker->page->webhook != NULL ? worker->page->webhook->token : (ProtobufCBinaryData){0};
-    worker->pull.test_answer = (char *)"";
+    worker->pull.test_answer = worker->pull.error = (char *)"";
     worker->pull.announced_lost = 0;
     free(worker->authorization);
     worker->authorization = NULL;
@@ -302,7 +303,6 @@ static struct worker *claim(struct delivery *delivery)
     uuid_make(random);
     worker->pull.directory = delivery->directory;
     worker->pull.holder = be64_get(random) | 1;
-    worker->pull.error = worker->error;
     worker->pull.claims = worker->pull.sends_tests = true;
     bool has_claim = pull(worker) && worker->page->webhook != NULL;
     worker->pull.claims = false;

@@ -125,6 +125,7 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
         webhook->record->skipped = path;
         change_log_acknowledge(&watch->log, next, webhook->record->slot);
         webhook->record->cursor = next->number;
+        webhook->error[0] = '\0'; /* the next event has yet to be tried */
     } else {
         return op_refuse(op, GFS_ERR_INVAL, "no event waits for that webhook");
     }
