@@ -119,6 +119,14 @@ def test_a_reader_sees_only_what_it_could_list(site, tree):
     assert "denied" in site.run_as(user, "watch", "--no-follow", tree.top).err
 
 
+def test_a_cursor_can_be_taken_before_a_listing(site, tree):
+    site.ok("mkdir", f"{tree.top}/before")
+    [tree.cursor] = site.ok("watch", "--print-cursor", tree.top).lines
+    site.ok("mkdir", f"{tree.top}/after")
+    assert tree.read() == ["created after"]
+    assert site.ctl("watch", "--print-cursor", "--from", "oldest", tree.top).code == 2
+
+
 def test_a_gap_is_an_error(site, tree):
     site.ok("mkdir", f"{tree.top}/a")
     tree.expect("created a")

@@ -1,5 +1,6 @@
 #include "watch.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/base/base.h"
@@ -20,6 +21,10 @@ static bool parse_cursor(const struct ctl *ctl, uint64_t *ret_cursor)
 
 static enum ctl_exit watch_check(struct ctl *ctl)
 {
+    if (ctl_has(ctl, CTL_OPTION_PRINT_CURSOR) &&
+        (ctl_has(ctl, CTL_OPTION_FROM) || ctl_has(ctl, CTL_OPTION_NO_FOLLOW))) {
+        return ctl_usage(ctl, "--print-cursor takes neither --from nor --no-follow");
+    }
     return parse_cursor(ctl, &(uint64_t){0})
                ? CTL_OK
                : ctl_usage(ctl, "--from: give the cursor of an event, oldest or now");
@@ -62,7 +67,11 @@ static enum ctl_exit watch_run(struct ctl *ctl)
     (void)parse_cursor(ctl, &cursor);
     enum gfs_err err = gfs_watch_open(ctl->fs, ctl->args[0], cursor, &watch);
     enum ctl_exit result = CTL_OK;
-    while (err == GFS_OK && result == CTL_OK) {
+    bool prints_cursor = ctl_has(ctl, CTL_OPTION_PRINT_CURSOR);
+    if (err == GFS_OK && prints_cursor) {
+        printf("%" PRIu64 "\n", gfs_watch_cursor(watch));
+    }
+    while (err == GFS_OK && result == CTL_OK && !prints_cursor) {
         struct gfs_change change;
         err = gfs_watch_next(watch, follows, &change, sizeof(change));
         bool is_outage = err != GFS_OK && gfs_err_class(err) == GFS_ERR_CLASS_RETRY;
@@ -96,4 +105,5 @@ COMMAND("watch", "[--from CURSOR] PATH", "print each change below a directory",
         "cursor of the last line that you have processed. See docs/reference/watch.md.",
         "gfsctl watch /films\n"
         "gfsctl watch --no-follow /films | jq -r .path",
-        (CTL_WITH(FROM), CTL_WITH(NO_FOLLOW)), 1, 1, watch_check, watch_run, FOLLOW, 1);
+        (CTL_WITH(FROM), CTL_WITH(NO_FOLLOW), CTL_WITH(PRINT_CURSOR)), 1, 1, watch_check, watch_run,
+        FOLLOW, 1);
