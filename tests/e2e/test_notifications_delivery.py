@@ -380,6 +380,13 @@ def test_a_listener_is_told_when_its_gateway_stops(site, hook):
         assert list(lines) == [b"Events are missing; list the bucket again.\n"]
 
 
+def test_a_listener_gets_no_events_under_another_name_of_its_bucket(site, hook):
+    hook.put("k")
+    with listening(site.gateway, site.owner_key, hook.bucket) as lines:
+        site.ok("mv", hook.top, f"{hook.top}-old")
+        assert not next(lines, b"").startswith(b"{")
+
+
 def test_a_listener_is_told_when_a_directory_loses_its_events(site, hook):
     site.ok("mkdir", f"{hook.top}/d")
     with listening(site.gateway, site.owner_key, hook.bucket) as lines:

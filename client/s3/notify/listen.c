@@ -63,6 +63,15 @@ static bool sees_metadata(const struct request *page_request, const Gfs__ChangeE
     return sees;
 }
 
+/* A listener follows the bucket's inode, which may have been renamed. */
+static bool is_in_bucket(const struct request *request, const char *path, size_t bucket_bytes)
+{
+    const char *name = request->bucket->name;
+    size_t len = strlen(name);
+    return strlen(path) > bucket_bytes && bucket_bytes > len &&
+           path[bucket_bytes - len - 1] == '/' && memcmp(path + bucket_bytes - len, name, len) == 0;
+}
+
 static void write_event(struct listener *listener, const struct request *request,
                         const Gfs__ChangeEvent *event, size_t bucket_bytes, FILE *out)
 {
@@ -70,7 +79,8 @@ static void write_event(struct listener *listener, const struct request *request
                                           .rules = &(Gfs__NotificationRule *){&listener->rule}};
     Gfs__ChangeTarget target = {.slot = RECORD_FOR_LISTENER, .owner = request->bucket->uid};
     struct notification notification;
-    if (event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED || strlen(event->path) <= bucket_bytes) {
+    if (event->kind == GFS__CHANGE_KIND__CHANGE_DISABLED ||
+        !is_in_bucket(request, event->path, bucket_bytes)) {
         (void)fputs(GAP, out);
     } else if (notification_of(event, bucket_bytes, &notification) &&
                notification_match(&rules, listener->rule.webhook, &notification, &target)) {
