@@ -108,6 +108,15 @@ def test_a_file_of_a_mount_is_created_at_its_last_close_also_across_a_failover(s
     tree.expect("modified f")
 
 
+def test_a_new_leader_knows_who_wrote_an_open_file(site, tree):
+    with open(site.files(tree.top) / "f", "wb", buffering=0) as file:
+        file.write(b"1")
+        os.fsync(file.fileno())
+        site.fail_over()
+    tree.expect("created f")
+    assert tree.events[-1]["user"] == "root"
+
+
 def test_a_reader_sees_only_what_it_could_list(site, tree):
     user, _ = site.user()
     site.ok("mkdir", f"{tree.top}/private")

@@ -12,7 +12,7 @@
 #define EXPIRE_SLICE 1000U
 #define QUIET_MS     500
 #define WRITING_MS   10000 /* a writer without a session may never pause */
-#define RECORD_BYTES (CHANGES_HEAD_BYTES + RECORD_NAME_KEY_BYTES + 8U)
+#define RECORD_BYTES (CHANGES_HEAD_BYTES + RECORD_NAME_KEY_BYTES + AUTH_NAME_BYTES + 8U)
 #define KIND(name)   GFS__CHANGE_KIND__CHANGE_##name
 
 struct change_note {
@@ -75,7 +75,8 @@ enum gfs_err recorder_load(struct recorder *recorder, const struct change *recor
     if (stored == NULL) {
         return GFS_ERR_CORRUPT;
     }
-    add_pending(recorder, be64_get(record->key + 1), stored->is_new);
+    struct change_pending *added = add_pending(recorder, be64_get(record->key + 1), stored->is_new);
+    COPY_TEXT(added->writer.user, stored->user);
     gfs__change_pending__free_unpacked(stored, NULL);
     return GFS_OK;
 }
@@ -92,6 +93,7 @@ static bool postpone(const struct flush *flush, const struct change_note *note, 
             return false;
         }
         stored.is_new = is_new;
+        stored.user = (char *)note->actor.client.user;
         record_set_key(key, RECORD_KIND_CHANGE_PENDING, note->event.inode);
         record_put(flush->batch->changes, key, sizeof(key), &stored.base);
         pending = add_pending(flush->recorder, note->event.inode, is_new);
