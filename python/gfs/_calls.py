@@ -158,7 +158,10 @@ def interruptible(work: Callable[[], Any], handle: Handle | None = None) -> Any:
     """work(), a call of `handle`, which a signal's handler may end when this is the main thread."""
     if sys.is_finalizing() or threading.current_thread() is not threading.main_thread():
         return work()  # at the end of the process no other thread runs Python any more
-    helper = _idle.pop() if _idle else _Helper()
+    try:
+        helper = _idle.pop() if _idle else _Helper()
+    except RuntimeError:  # exit handlers cannot start threads
+        return work()
     job = _Job(work)
     helper.jobs.put(job)
     try:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import io
 import itertools
 import threading
+import weakref
 from ctypes import byref, c_char_p, c_size_t, c_uint64, c_void_p, string_at
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, TypeVar
 
 from . import _inode_structs
 from ._calls import Buffer, Handle, call, check, interruptible, new_bytes, path_bytes, read_bytes
@@ -18,6 +20,7 @@ from ._struct import take
 from .errors import BadRecordError, GfsError, TimedOutError
 from .values import Attr, OpenFlags, Record
 
+File = TypeVar("File", bound=io.IOBase)
 BUFFER_BYTES = 256 << 10
 APPEND_BUFFER_BYTES = 4 << 20  # each write waits for the disks
 WAIT_MS = 10_000  # one question for news; there may be any number of them
@@ -49,6 +52,26 @@ class _CRecord(Structure):
 class _CRange(Structure):
     """struct gfs_range; `buf` takes bytes, whose memory it points to."""
     _fields_ = [("offset", c_uint64), ("buf", c_char_p), ("len_bytes", c_size_t)]
+
+
+_writers: weakref.WeakKeyDictionary[io.IOBase, bool] = weakref.WeakKeyDictionary()
+
+
+@atexit.register
+def _sync_at_exit() -> None:
+    """Python does not finalize every object. Buffers are newer than their raw files, so they come first."""
+    for file in reversed([ref() for ref in _writers.keyrefs()]):
+        with contextlib.suppress(Exception):  # it is closed, has failed, or is the parent's
+            if isinstance(file, RawFile):
+                file.sync()
+            elif file is not None:
+                file.flush()
+
+
+def sync_at_exit(file: File) -> File:
+    if file.writable():
+        _writers[file] = True
+    return file
 
 
 def _open_in_session(client: int, name: bytes, flags: OpenFlags, options: Any, file: c_void_p) -> int:
@@ -86,6 +109,8 @@ class RawFile(io.RawIOBase):
                       lib.gfs_open(pointer, name, flags, byref(options) if options else None, byref(file)))
                 return Handle(file.value, lib.gfs_abandon, f"file {path}", client)
         self._handle = interruptible(work)
+        if not flags & OpenFlags.ATOMIC:
+            sync_at_exit(self)
 
     def __repr__(self) -> str:
         return f"<gfs.RawFile {self.name!r} {'closed' if self.closed else self.flags!r}>"
@@ -401,7 +426,7 @@ def open_file(client: Handle, path: str, mode: str, buffering: int, text: dict,
         io.BufferedReader if raw.readable() else io.BufferedWriter
     buffered = layer(raw, size)
     if "b" in mode:
-        return Buffered(buffered)
+        return sync_at_exit(Buffered(buffered))
     wrapped = io.TextIOWrapper(buffered, **{"encoding": "utf-8", **text})
     wrapped.mode = mode
-    return wrapped
+    return sync_at_exit(wrapped)

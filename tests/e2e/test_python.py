@@ -448,7 +448,9 @@ def test_pip_installs_it_without_a_network(folder, cluster):
     assert points == "gfs.fsspec:GFSFileSystem\n"
 
 
-@pytest.mark.parametrize("end", ["", "1 / 0", "import sys; sys.exit(3)"])
+@pytest.mark.parametrize("end", ["", "1 / 0", "import sys; sys.exit(3)",
+                                 "import logging; logging.basicConfig(stream=file)",
+                                 "from threading import *; Thread(target=lambda: Event().wait(), daemon=1).start()"])
 def test_a_file_open_at_the_end_of_the_program(fs, cluster, end):
     program = f"import gfs\nfile = gfs.connect('{cluster.master.addr}').open('/x', 'w')\nfile.write('hi')\n"
     subprocess.run([sys.executable, "-B", "-c", program + end], env=ENV, timeout=30 * SLOW,
