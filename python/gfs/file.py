@@ -311,7 +311,8 @@ class RawFile(io.RawIOBase):
         size = c_uint64()
         while True:
             try:
-                call(lib.gfs_wait, self._handle, offset, timeout_ms or WAIT_MS, byref(size))
+                call(lib.gfs_wait, self._handle, offset, WAIT_MS if timeout_ms is None else timeout_ms,
+                     byref(size))
                 return size.value
             except TimedOutError:
                 if timeout_ms is not None:
@@ -421,12 +422,12 @@ def open_file(client: Handle, path: str, mode: str, buffering: int, text: dict,
         if "b" not in mode:
             raise ValueError("text needs a buffer")
         return raw
-    size = buffering if buffering >= 0 else APPEND_BUFFER_BYTES if "a" in mode else BUFFER_BYTES
+    size = buffering if buffering > 1 else APPEND_BUFFER_BYTES if "a" in mode else BUFFER_BYTES
     layer = io.BufferedRandom if "+" in mode else \
         io.BufferedReader if raw.readable() else io.BufferedWriter
     buffered = layer(raw, size)
     if "b" in mode:
         return sync_at_exit(Buffered(buffered))
-    wrapped = io.TextIOWrapper(buffered, **{"encoding": "utf-8", **text})
+    wrapped = io.TextIOWrapper(buffered, **{"encoding": "utf-8", "line_buffering": buffering == 1, **text})
     wrapped.mode = mode
     return sync_at_exit(wrapped)

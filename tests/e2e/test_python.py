@@ -583,3 +583,12 @@ def test_a_replacement_keeps_the_permissions(fs):
         fs.write(path, b"new")
         assert fs.stat(path).mode & 0o777 == mode, path
     assert fs.acl("/acl") == acl
+
+
+def test_line_buffering_and_a_wait_of_no_time(fs):
+    with fs.open("/f", "w", buffering=1) as file:
+        file.write("line\n")
+        file.buffer.raw.sync()
+        assert fs.read("/f") == b"line\n"
+        with pytest.raises(TimeoutError, match="within 0 ms"):
+            file.buffer.raw.wait(5, 0)
