@@ -91,6 +91,20 @@ def test_links_below_a_target_are_replaced(cluster):
     assert os.path.islink("named") and os.listdir("3") == ["f"]
 
 
+def test_a_failed_get_keeps_the_file_behind_a_named_link(cluster):
+    write("elsewhere/f", b"precious")
+    os.symlink("elsewhere/f", "link")
+    cluster.put_bytes(b"A" * 2 * MIB, "/f")
+    err, code = run_paused(cluster, ["get", "/f", "link"], "ftruncate", None,
+                           lambda: cluster.ok("truncate", "1", "/f"))
+    assert code == 1 and "changed while" in err and read("link") == b"precious"
+    cluster.ok("get", "/f", "link")
+    assert os.path.islink("link") and read("link") == b"A" and os.listdir("elsewhere") == ["f"]
+    with open("out", "w+b") as out:
+        assert cluster.popen("get", "/f", "/dev/stdout", stdout=out).wait(60 * SLOW) == 0
+        assert out.read() == b"A"
+
+
 def test_a_link_that_appears_in_the_target_is_not_followed(cluster):
     for name in ("source/sub/new", "source/sub/dir/f", "copy/sub/junk", "outside/junk"):
         write(name)

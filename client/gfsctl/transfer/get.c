@@ -1,4 +1,5 @@
 /* get, cat: bytes out of the cluster. */
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,6 +49,26 @@ static enum ctl_exit get_check(struct ctl *ctl)
     return CTL_OK;
 }
 
+/* The regular file that `local` leads to, on the heap. NULL: there is none, or it cannot be
+ * replaced, like one that stands for a descriptor. */
+static char *replaceable_file(const char *local)
+{
+    bool is_descriptor = fnmatch("@(/dev/std*|/dev/fd/*|/proc/*)", local, FNM_EXTMATCH) == 0;
+    char *real = is_descriptor ? NULL : realpath(local, NULL);
+    if (real == NULL) {
+        return NULL;
+    }
+    struct stat st;
+    char *dir = ctl_format("%.*s", (int)(ctl_basename(real) - real), real);
+    if (stat(real, &st) != 0 || !S_ISREG(st.st_mode) || access(real, W_OK) != 0 ||
+        access(dir, W_OK) != 0) {
+        free(real);
+        real = NULL;
+    }
+    free(dir);
+    return real;
+}
+
 /* is_named: the user gave this very name, so a link, pipe or device there is written to. Inside a
  * target directory, a link is replaced and a special file is refused. */
 static enum ctl_exit get_one(struct source *source, const char *local, bool is_named)
@@ -64,6 +85,12 @@ static enum ctl_exit get_one(struct source *source, const char *local, bool is_n
     if (!is_named) {
         return ctl_fail(ctl, "%s: not a regular file; to write into it, name it as the target",
                         local);
+    }
+    char *real = replaceable_file(local);
+    if (real != NULL) {
+        enum ctl_exit result = is_resumed ? get_resume(source, real) : get_to_file(source, real);
+        free(real);
+        return result;
     }
     if (is_resumed) {
         return ctl_fail(ctl, "%s: not a regular file; leave out --resume", local);
@@ -123,23 +150,24 @@ static enum ctl_exit get_run(struct ctl *ctl)
     return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : source_with_operand(ctl, get_source);
 }
 
-COMMAND("get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
-        "download files, or with -r directory trees",
-        "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
-        "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
-        "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
-        "never partial. An existing file is replaced; if LOCAL itself is a symbolic link, a pipe "
-        "or a device, it is written to. A symbolic link in the cluster is followed.\n\n"
-        "--at fetches the file that had this name at that time. It fails if the file was modified "
-        "in place since then, because old data is kept only for replaced or removed files.\n\n"
-        "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
-        "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
-        "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
-        "time are skipped. It keeps everything that put -r keeps.",
-        "gfsctl get /films/movie.mkv\n"
-        "gfsctl get -r /backup/photos .\n"
-        "gfsctl get /backup/docs.tar - | tar t\n"
-        "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
-        (CTL_WITH(BELOW), CTL_WITH(RESUME), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(INTO),
-         CTL_WITH(GLOB)),
-        1, -1, get_check, get_run, COPY, 2, .paths = CTL_PATHS_ALL_BUT_LAST);
+COMMAND(
+    "get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
+    "download files, or with -r directory trees",
+    "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
+    "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
+    "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
+    "never partial. An existing file is replaced, also if LOCAL is a symbolic link to it; a pipe "
+    "or a device is written to. A symbolic link in the cluster is followed.\n\n"
+    "--at fetches the file that had this name at that time. It fails if the file was modified "
+    "in place since then, because old data is kept only for replaced or removed files.\n\n"
+    "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
+    "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
+    "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
+    "time are skipped. It keeps everything that put -r keeps.",
+    "gfsctl get /films/movie.mkv\n"
+    "gfsctl get -r /backup/photos .\n"
+    "gfsctl get /backup/docs.tar - | tar t\n"
+    "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
+    (CTL_WITH(BELOW), CTL_WITH(RESUME), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(INTO),
+     CTL_WITH(GLOB)),
+    1, -1, get_check, get_run, COPY, 2, .paths = CTL_PATHS_ALL_BUT_LAST);
