@@ -1,4 +1,5 @@
 /* gfsctl: the command line of the cluster. */
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,6 +64,17 @@ static bool main_help(struct ctl *ctl)
     return true;
 }
 
+/* Each is opened for the other direction, so that using it still fails with EBADF. */
+static void main_hold_closed_descriptors(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0 &&
+            open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY) < 0) {
+            return;
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     atomic_bool given_up = false;
@@ -70,6 +82,7 @@ int main(int argc, char **argv)
         .out_is_terminal = isatty(STDOUT_FILENO),
         .given_up = &given_up,
     };
+    main_hold_closed_descriptors();
     ctl_commands_init();
     accounts_use_cluster(&ctl);
     sink_install();

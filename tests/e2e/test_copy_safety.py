@@ -408,3 +408,11 @@ def test_cat_prints_no_zeros_for_what_is_cut_off_meanwhile(cluster):
         cluster.ok("truncate", end * MIB + 100, f"/{end}")
     pause(1.1)  # for so long it may use the chunks' old locations
     assert not any(b"\0" in process.communicate(timeout=60 * SLOW)[0] for process in processes)
+
+
+def test_a_closed_standard_input_is_an_error(cluster):
+    for command in (["put", "-", "/f"], ["append", "/r"]):
+        done = subprocess.run(["sh", "-c", 'exec "$@" <&-', "sh", *cluster.ctl_argv(*command)],
+                              capture_output=True, timeout=20 * SLOW)
+        assert done.returncode == 1 and b"standard input: Bad file descriptor" in done.stderr
+    assert not cluster.exists("/f")
