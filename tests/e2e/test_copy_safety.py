@@ -105,6 +105,17 @@ def test_a_failed_get_keeps_the_file_behind_a_named_link(cluster):
         assert out.read() == b"A"
 
 
+def test_a_named_link_in_the_cluster_is_followed(cluster):
+    cluster.ok("mkdir", "/logs")
+    cluster.ok("ln", "-s", "/logs/monday", "/today")
+    cluster.ok("ln", "-s", "/logs", "/all")
+    for record in (b"one", b"two"):
+        cluster.ok("append", "/today", stdin=record)
+    assert cluster.ok("cat", "--records", "/logs/monday").out == b"one\ntwo\n"
+    cluster.ok("get", "-r", "/all", ".")
+    assert os.listdir("all") == ["monday"]
+
+
 def test_a_link_that_appears_in_the_target_is_not_followed(cluster):
     for name in ("source/sub/new", "source/sub/dir/f", "copy/sub/junk", "outside/junk"):
         write(name)

@@ -142,9 +142,9 @@ static enum ctl_exit append_check_content(const struct append_run *run)
     return CTL_OK;
 }
 
-static enum ctl_exit append_run(struct ctl *ctl)
+static enum ctl_exit append_to(const struct ctl *ctl, const char *path)
 {
-    struct append_run run = {.ctl = ctl, .path = ctl->args[0]};
+    struct append_run run = {.ctl = ctl, .path = path};
     const int flags = GFS_OPEN_READ | GFS_OPEN_WRITE;
     enum gfs_err err = gfs_open(ctl->fs, run.path, flags, NULL, &run.file);
     if (err == GFS_ERR_NOT_FOUND) {
@@ -166,6 +166,18 @@ static enum ctl_exit append_run(struct ctl *ctl)
     free(run.buffer);
     err = gfs_close(run.file);
     return result == CTL_OK ? ctl_report(ctl, err) : result;
+}
+
+static enum ctl_exit append_run(struct ctl *ctl)
+{
+    struct gfs_attr attr;
+    if (gfs_stat(ctl->fs, ctl->args[0], &attr) != GFS_OK || !GFS_IS_LINK(attr.mode)) {
+        return append_to(ctl, ctl->args[0]);
+    }
+    char *path = links_canonical(ctl, ctl->args[0]);
+    enum ctl_exit result = path != NULL ? append_to(ctl, path) : CTL_FAILED;
+    free(path);
+    return result;
 }
 
 COMMAND("append", "[--lines] PATH", "append standard input to a file as a record",

@@ -115,10 +115,9 @@ static enum ctl_exit get_source(struct source *source)
     return result;
 }
 
-static enum ctl_exit get_tree(struct ctl *ctl)
+static enum ctl_exit get_tree(struct ctl *ctl, const char *path)
 {
-    const char *path = ctl->args[0];
-    const char *name = ctl_basename(path);
+    const char *name = ctl_basename(ctl->args[0]);
     struct gfs_attr attr;
     bool is_dir = false;
     enum gfs_err err = gfs_stat(ctl->fs, path, &attr);
@@ -147,7 +146,13 @@ static enum ctl_exit get_tree(struct ctl *ctl)
 static enum ctl_exit get_run(struct ctl *ctl)
 {
     interrupt_install();
-    return ctl_has(ctl, CTL_OPTION_BELOW) ? get_tree(ctl) : source_with_operand(ctl, get_source);
+    if (!ctl_has(ctl, CTL_OPTION_BELOW)) {
+        return source_with_operand(ctl, get_source);
+    }
+    char *path = links_follow(ctl, ctl->args[0]);
+    enum ctl_exit result = path != NULL ? get_tree(ctl, path) : CTL_FAILED;
+    free(path);
+    return result;
 }
 
 COMMAND(

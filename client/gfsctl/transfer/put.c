@@ -104,7 +104,7 @@ COMMAND(
     "interrupted, and the next put --resume continues it after comparing digests.\n\n"
     "-r copies files, empty directories, symbolic and hard links, special files, permissions, "
     "ACLs, extended attributes and times. Unchanged files are skipped, so repeating the command "
-    "resumes it.",
+    "resumes it if PATH ends in /.",
     "gfsctl put movie.mkv /films/\n"
     "gfsctl put --force movie.mkv /films/\n"
     "gfsctl put -r photos /backup/\n"
