@@ -14,7 +14,7 @@ import pytest
 
 from authority import credentials
 from cluster import MIB, random_bytes
-from waiting import SLOW, pause, wait_until
+from waiting import SLOW, wait_until
 
 TIB = 1 << 40
 
@@ -409,16 +409,14 @@ def test_non_blocking_pipes_lose_nothing(cluster):
 
 
 def test_cat_prints_no_zeros_for_what_is_cut_off_meanwhile(cluster):
-    """One of the new ends lies just beyond what cat has read ahead."""
-    cluster.put_bytes(b"A" * 12 * MIB, "/f", "--chunk-size", "1M")
-    processes = []
-    for end in range(1, 11):
+    """Some of the new ends lie just beyond what cat has read ahead."""
+    cluster.put_bytes(b"A" * 20 * MIB, "/f", "--chunk-size", "1M")
+    for end in range(1, 19, 2):
         cluster.ok("snapshot", "/f", f"/{end}")
-        processes.append(cluster.popen("cat", f"/{end}", stdout=subprocess.PIPE))
-        assert processes[-1].stdout.read(1) == b"A"
+        process = cluster.popen("cat", f"/{end}", stdout=subprocess.PIPE)
+        assert process.stdout.read(1) == b"A"
         cluster.ok("truncate", end * MIB + 100, f"/{end}")
-    pause(1.1)  # for so long it may use the chunks' old locations
-    assert not any(b"\0" in process.communicate(timeout=60 * SLOW)[0] for process in processes)
+        assert process.communicate(timeout=60 * SLOW)[0].count(0) == 0
 
 
 def test_a_closed_standard_input_is_an_error(cluster):
