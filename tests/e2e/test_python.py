@@ -382,7 +382,7 @@ def test_administration(fs, cluster):
     pushed = stats["PUSH"]
     assert pushed.sent_bytes >= MIB if pushed.failed else pushed.sent_bytes == MIB
     assert pushed.count == sum(pushed.took) and pushed.took_us > 0
-    assert stats["LOOKUP"].failed == 0
+    assert stats["LOOKUP"].failed == 2  # each write has looked for a file that it would replace
     fs.trace_begin()
     fs.write("/traced", b"data")
     trace = fs.trace_end()
