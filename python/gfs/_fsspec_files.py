@@ -7,6 +7,7 @@ import io
 from typing import Any
 
 from fsspec.spec import AbstractBufferedFile
+from fsspec.transaction import Transaction
 
 from . import _unwinding
 from .file import Buffered, RawFile
@@ -167,3 +168,19 @@ class TextWriter(io.TextIOWrapper):
         if kind is not None and hasattr(self.buffer, "discard"):
             self.buffer.discard()
         self.close()
+
+
+class FileTransaction(Transaction):
+    """fsspec's own stays open when a file cannot be committed: what is written later would wait for
+    ever."""
+
+    def complete(self, commit: bool = True) -> None:
+        files, self.files = list(self.files), []
+        self.fs._intrans = False
+        self.fs._transaction = None
+        try:
+            while commit and files:
+                files.pop(0).commit()
+        finally:
+            for file in files:
+                file.discard()

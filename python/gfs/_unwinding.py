@@ -10,6 +10,7 @@ import dis
 import sys
 
 _HANDLER_ENDS = ("RERAISE", "RAISE_VARARGS", "POP_EXCEPT")
+_LEAVES = ("JUMP_FORWARD", "JUMP_BACKWARD", "RETURN_")  # the next instruction does not follow
 
 
 def current() -> BaseException | None:
@@ -37,6 +38,6 @@ def is_failing(known: BaseException | None) -> bool:
         name = reached[index] = code[index].opname
         if code[index].opcode in dis.hasjrel:
             waiting.append(index_of[code[index].argval])
-        if name not in _HANDLER_ENDS and not name.startswith(("JUMP_FORWARD", "JUMP_BACKWARD", "RETURN_")):
+        if name not in _HANDLER_ENDS and not name.startswith(_LEAVES):
             waiting.append(index + 1)
     return "RERAISE" in reached.values() or "POP_EXCEPT" not in reached.values()

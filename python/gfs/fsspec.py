@@ -45,7 +45,7 @@ from fsspec.transaction import Transaction
 from fsspec.utils import isfilelike, stringify_path
 
 from . import _local_files, _paths
-from ._fsspec_files import BlockReader, CompressedWriter, Reader, TextWriter, Writer, info_of
+from ._fsspec_files import BlockReader, CompressedWriter, FileTransaction, Reader, TextWriter, Writer, info_of
 from .client import Client, _new_mode, check_options, connect, default_master
 from .errors import GfsError
 from .file import BUFFER_BYTES, RawFile
@@ -120,21 +120,6 @@ def _transfer(transfer_file: Any, pairs: list[tuple], callback: Any, options: di
             transfer_file(source, target, **options)
 
 
-class _Transaction(Transaction):
-    """fsspec's own stays open when a file cannot be committed: what is written later would wait for ever."""
-
-    def complete(self, commit: bool = True) -> None:
-        files, self.files = list(self.files), []
-        self.fs._intrans = False
-        self.fs._transaction = None
-        try:
-            while commit and files:
-                files.pop(0).commit()
-        finally:
-            for file in files:
-                file.discard()
-
-
 class GFSFileSystem(AbstractFileSystem):
     """See the module. `master` and options are those of gfs.connect. With `auto_mkdir`, what is written
     below a directory that is not there makes it, as in fsspec's local file system. That is the default
@@ -184,12 +169,12 @@ class GFSFileSystem(AbstractFileSystem):
     @property
     def transaction(self) -> Transaction:
         if self._transaction is None:
-            self._transaction = _Transaction(self)
+            self._transaction = FileTransaction(self)
         return self._transaction
 
     def start_transaction(self) -> Transaction:
         self._intrans = True
-        self._transaction = _Transaction(self)
+        self._transaction = FileTransaction(self)
         return self._transaction
 
     @property

@@ -184,8 +184,9 @@ def test_a_copy_is_no_more_readable_than_its_source_or_what_it_replaces(cluster,
     assert mode_of("to/linked/f") & ~expected == 0 and read("link") == b"new"
 
 
-@pytest.mark.parametrize("mode, entry, expected", [(0o600, "u:4242:r", 0o600), (0o644, "u:4242:---", 0o600),
-                                                   (0o644, "g:4242:---", 0o640), (0o644, "u:4242:r", 0o644)])
+@pytest.mark.parametrize("mode, entry, expected", [
+    (0o600, "u:4242:r", 0o600), (0o644, "u:4242:---", 0o600),
+    (0o644, "g:4242:---", 0o640), (0o644, "u:4242:r", 0o644)])
 def test_nobody_gains_by_the_loss_of_an_acl(cluster, mode, entry, expected):
     write("old", b"old", mode)
     write("new", b"new")
@@ -195,7 +196,8 @@ def test_nobody_gains_by_the_loss_of_an_acl(cluster, mode, entry, expected):
     cluster.ok("cp", "/d/old", "/copy")
     cluster.ok("put", "--force", "new", "/d/old")
     cluster.ok("get", "/d/new", "d/old")
-    assert [cluster_mode(cluster, "/copy"), cluster_mode(cluster, "/d/old"), mode_of("d/old")] == [expected] * 3
+    assert cluster_mode(cluster, "/copy") == cluster_mode(cluster, "/d/old") == expected
+    assert mode_of("d/old") == expected
 
 
 def test_an_acl_that_is_inherited_again_limits_nothing(cluster):

@@ -34,8 +34,6 @@ import weblinks  # noqa: E402
 import wordcount  # noqa: E402
 from gfs.mapreduce import Fixed, InputError, Job, JobError, Lines, Records, Text, count  # noqa: E402
 from gfs.mapreduce import inputs as inputs_module  # noqa: E402
-from gfs.mapreduce import parcel  # noqa: E402
-from gfs.mapreduce.careful import run_carefully  # noqa: E402
 from gfs.mapreduce.driver import Driver  # noqa: E402
 from gfs.mapreduce.inputs import Part, Piece, file_state  # noqa: E402
 from gfs.mapreduce.pools import DaskPool, PoolError, Worker, outcome_of  # noqa: E402
@@ -578,20 +576,6 @@ def test_a_resumed_job_has_the_same_input_and_reports_earlier_skips(fs):
     fs.write("/f", b"one\nmended\n")
     with pytest.raises(JobError, match="/f was changed since the job began"):
         job.run("/f", "/stale", local=True, resume=True)
-
-
-@pytest.mark.parametrize("job, number", [
-    (Job(lambda path, line: os._exit(3) if line == "b" else [(line, 1)]), 2),
-    (Job(lambda path, line: [(line, 1)], combine=lambda key, values: os._exit(3)), None)])
-def test_only_a_crash_inside_map_blames_a_record(fs, monkeypatch, job, number):
-    monkeypatch.setenv("PYTHONPATH", PYTHON)
-    monkeypatch.setattr(parcel, "_modules_beside", lambda module: {})
-    fs.write("/f", b"a\na\nb\n")
-    fs.mkdir("/out/.job", parents=True)
-    plan = Plan("/out", inputs_module.cut(fs, ["/f"]), 1, None, master=fs.master, job=job)
-    with pytest.raises(BadRecord, match="exit status 3") as crash:
-        run_carefully(Task("map", 0, parcel.send(fs, plan)))
-    assert crash.value.number == number
 
 
 def test_counters_of_any_sign_and_type(fs):

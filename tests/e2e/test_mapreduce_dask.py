@@ -19,8 +19,10 @@ PYTHON = os.path.join(ROOT, "python")
 sys.path.insert(0, PYTHON)
 
 import gfs  # noqa: E402
-from gfs.mapreduce import Job, PoolError  # noqa: E402
+from gfs.mapreduce import Job, PoolError, inputs, parcel  # noqa: E402
+from gfs.mapreduce.careful import run_carefully  # noqa: E402
 from gfs.mapreduce.driver import Driver  # noqa: E402
+from gfs.mapreduce.tasks import BadRecord, Plan, Task  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ENV = dict(os.environ, BUILD=BUILD, PYTHONPATH=PYTHON, PYTHONDONTWRITEBYTECODE="1",
@@ -311,3 +313,17 @@ def test_the_scheduler_dies(fs, crew, folder, monkeypatch):
     with pytest.raises(PoolError, match="the dask scheduler went away.*--resume"):
         job.result()
     wait_until(lambda: all(process.poll() == 1 for process in crew.processes[1:]), "the workers end", 60)
+
+
+@pytest.mark.parametrize("job, number", [
+    (Job(lambda path, line: os._exit(3) if line == "b" else [(line, 1)]), 2),
+    (Job(lambda path, line: [(line, 1)], combine=lambda key, values: os._exit(3)), None)])
+def test_only_a_crash_inside_map_blames_a_record(fs, monkeypatch, job, number):
+    monkeypatch.setenv("PYTHONPATH", PYTHON)
+    monkeypatch.setattr(parcel, "_modules_beside", lambda module: {})
+    fs.write("/f", b"a\na\nb\n")
+    fs.mkdir("/out/.job", parents=True)
+    plan = Plan("/out", inputs.cut(fs, ["/f"]), 1, None, master=fs.master, job=job)
+    with pytest.raises(BadRecord, match="exit status 3") as crash:
+        run_carefully(Task("map", 0, parcel.send(fs, plan)))
+    assert crash.value.number == number

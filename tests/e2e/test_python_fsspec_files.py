@@ -165,7 +165,8 @@ def test_copies_of_private_things_stay_private(fs, folder):
     fs.copy("/d", "/a/copy", recursive=True)
     fs.get("/d", f"{folder}/d", recursive=True)
     fs.put(f"{folder}/d", "/back", recursive=True)
-    modes = [fs.info(path)["mode"] & 0o777 for path in ("/link", "/private", "/a", "/a/copy", "/back")]
+    modes = [fs.info(path)["mode"] & 0o777
+             for path in ("/link", "/private", "/a", "/a/copy", "/back")]
     assert modes == [0o644, 0o600, 0o755, 0o700, 0o700]
 
 
