@@ -212,8 +212,9 @@ class Log(Workload):
             self.observe()
             return
         value = new_value(self.random, self.random.randrange(40, 1000))
+        root, opener = self.random.choice([(self.mount.root, open)] * 3 + [("", self.python.open)])
         with self.change(("add", "log", value)):
-            with open(f"{self.dir}/log", "ab") as log:
+            with opener(f"{root}/team/{self.round}/log", "ab") as log:
                 log.write(contents(value).hex().encode() + b"\n")
             self.mount.flush()
 
