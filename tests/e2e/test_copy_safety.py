@@ -410,15 +410,13 @@ def test_non_blocking_pipes_lose_nothing(cluster):
         assert process.wait(60 * SLOW) == 0
 
 
-def test_cat_prints_no_zeros_for_what_is_cut_off_meanwhile(cluster):
-    """Some of the new ends lie just beyond what cat has read ahead."""
-    cluster.put_bytes(b"A" * 20 * MIB, "/f", "--chunk-size", "1M")
-    for end in range(1, 19, 2):
-        cluster.ok("snapshot", "/f", f"/{end}")
-        process = cluster.popen("cat", f"/{end}", stdout=subprocess.PIPE)
-        assert process.stdout.read(1) == b"A"
-        cluster.ok("truncate", end * MIB + 100, f"/{end}")
-        assert process.communicate(timeout=60 * SLOW)[0].count(0) == 0
+def test_a_stream_has_no_zeros_for_what_is_cut_off_meanwhile(cluster):
+    cluster.put_bytes(b"A" * 4000, "/f")
+    os.mkfifo("pipe")
+    with open("pipe", "r+b", buffering=0) as pipe:
+        run_paused(cluster, ["get", "/f", "pipe"], "openat", "pipe",
+                   lambda: cluster.ok("truncate", "100", "/f"))
+        assert set(pipe.read(4000)) == set(b"A")
 
 
 def test_a_closed_standard_input_is_an_error(cluster):
