@@ -425,3 +425,10 @@ def test_a_closed_standard_input_is_an_error(cluster):
                               capture_output=True, timeout=20 * SLOW)
         assert done.returncode == 1 and b"standard input: Bad file descriptor" in done.stderr
     assert not cluster.exists("/f")
+
+
+def test_get_passes_by_a_leftover_with_its_own_pid(cluster):
+    cluster.put_bytes(b"new", "/f")
+    argv = ["sh", "-c", 'touch .f.gfsget.$$; exec "$@"', "sh", *cluster.ctl_argv("get", "/f")]
+    subprocess.run(argv, check=True, timeout=60 * SLOW)
+    assert read("f") == b"new"

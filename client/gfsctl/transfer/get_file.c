@@ -170,12 +170,18 @@ void get_temporary_begin(struct get_temporary *temporary, struct local_name take
                          const char *target_path, unsigned worker)
 {
     const char *name = ctl_basename(target_path);
-    char unique[16] = ""; /* long names may share a prefix */
-    if (worker > 0) {
-        (void)snprintf(unique, sizeof unique, ".%u", worker);
+    char *path = NULL;
+    struct stat st;
+    /* Long names may share a prefix, and processes in containers a pid. */
+    for (unsigned number = worker;
+         path == NULL ||
+         fstatat(take_target.dir_fd, take_target.dir_fd == AT_FDCWD ? path : ctl_basename(path),
+                 &st, AT_SYMLINK_NOFOLLOW) == 0;
+         number += JOBS_WORKERS) {
+        free(path);
+        path = ctl_format("%.*s.%.200s" TEMPORARY_MARK "%d%s%.0u", (int)(name - target_path),
+                          target_path, name, (int)getpid(), number > 0 ? "." : "", number);
     }
-    char *path = ctl_format("%.*s.%.200s" TEMPORARY_MARK "%d%s", (int)(name - target_path),
-                            target_path, name, (int)getpid(), unique);
     *temporary = (struct get_temporary){take_target, target_path, worker, path,
                                         take_target.dir_fd == AT_FDCWD ? path : ctl_basename(path)};
     interrupt_set_temporary(worker, path);
