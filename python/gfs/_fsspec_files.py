@@ -174,6 +174,8 @@ class FileTransaction(Transaction):
     """fsspec's own stays open when a file cannot be committed: what is written later would wait for
     ever."""
 
+    files: list[Writer]
+
     def complete(self, commit: bool = True) -> None:
         files, self.files = list(self.files), []
         self.fs._intrans = False
