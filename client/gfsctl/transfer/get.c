@@ -86,16 +86,13 @@ static enum ctl_exit get_one(struct source *source, const char *local, bool is_n
         return ctl_fail(ctl, "%s: not a regular file; to write into it, name it as the target",
                         local);
     }
-    char *real = replaceable_file(local);
-    if (real != NULL) {
-        enum ctl_exit result = is_resumed ? get_resume(source, real) : get_to_file(source, real);
-        free(real);
-        return result;
-    }
     if (is_resumed) {
         return ctl_fail(ctl, "%s: not a regular file; leave out --resume", local);
     }
-    return get_into(source, local);
+    char *real = replaceable_file(local);
+    enum ctl_exit result = real != NULL ? get_staged(source, real) : get_into(source, local);
+    free(real);
+    return result;
 }
 
 static enum ctl_exit get_source(struct source *source)
@@ -155,24 +152,23 @@ static enum ctl_exit get_run(struct ctl *ctl)
     return result;
 }
 
-COMMAND(
-    "get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
-    "download files, or with -r directory trees",
-    "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
-    "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
-    "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
-    "never partial. An existing file is replaced, also if LOCAL is a symbolic link to it; a pipe "
-    "or a device is written to. A symbolic link in the cluster is followed.\n\n"
-    "--at fetches the file that had this name at that time. It fails if the file was modified "
-    "in place since then, because old data is kept only for replaced or removed files.\n\n"
-    "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
-    "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
-    "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
-    "time are skipped. It keeps everything that put -r keeps.",
-    "gfsctl get /films/movie.mkv\n"
-    "gfsctl get -r /backup/photos .\n"
-    "gfsctl get /backup/docs.tar - | tar t\n"
-    "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
-    (CTL_WITH(BELOW), CTL_WITH(RESUME), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(INTO),
-     CTL_WITH(GLOB)),
-    1, -1, get_check, get_run, COPY, 2, .paths = CTL_PATHS_ALL_BUT_LAST);
+COMMAND("get", "[-r] [--resume] [--at TIME] [--shadow[=SECONDS]] PATH... [LOCAL|-]",
+        "download files, or with -r directory trees",
+        "LOCAL defaults to the current directory; - is standard output. If LOCAL is a directory, "
+        "the file keeps its name. A LOCAL that ends in / is created with its parents. The data is "
+        "written to a temporary file .NAME.gfsget.PID, which is synced and renamed, so LOCAL is "
+        "never partial. An existing file is replaced; if LOCAL itself is a symbolic link, a pipe "
+        "or a device, it is written to. A symbolic link in the cluster is followed.\n\n"
+        "--at fetches the file that had this name at that time. It fails if the file was modified "
+        "in place since then, because old data is kept only for replaced or removed files.\n\n"
+        "With --resume the data is written to .NAME.gfspart. That file remains if the get is "
+        "interrupted, and the next get --resume continues it and compares digests at the end.\n\n"
+        "-r copies the directory PATH, into LOCAL if that exists. Files with the same size and "
+        "time are skipped. It keeps everything that put -r keeps.",
+        "gfsctl get /films/movie.mkv\n"
+        "gfsctl get -r /backup/photos .\n"
+        "gfsctl get /backup/docs.tar - | tar t\n"
+        "gfsctl get --at '2 hours ago' /etc/app.conf app.conf.before",
+        (CTL_WITH(BELOW), CTL_WITH(RESUME), CTL_WITH(AT), CTL_WITH(SHADOW), CTL_WITH(INTO),
+         CTL_WITH(GLOB)),
+        1, -1, get_check, get_run, COPY, 2, .paths = CTL_PATHS_ALL_BUT_LAST);

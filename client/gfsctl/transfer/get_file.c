@@ -125,7 +125,7 @@ enum ctl_exit get_into(struct source *source, const char *local)
 {
     struct stat st = {0};
     /* The old contents are discarded first, and may be the only copy. */
-    if (stat(local, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0) {
+    if (source->file && stat(local, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0) {
         enum gfs_err err = gfs_check_replicas(source->ctl->fs, source->name);
         if (err == GFS_ERR_NO_REPLICA || err == GFS_ERR_CORRUPT) {
             return ctl_fail_gfs(source->ctl, err, NULL);
@@ -277,6 +277,32 @@ enum ctl_exit get_to_file(struct source *source, const char *local)
         close(fd);
     }
     temporary_release(&temporary, result != CTL_OK);
+    return result;
+}
+
+enum ctl_exit get_staged(struct source *source, const char *local)
+{
+    const struct local_name target = {.dir_fd = AT_FDCWD, .name = local};
+    struct get_temporary temporary;
+    struct source staged;
+    int fd = -1;
+    get_temporary_begin(&temporary, target, local, 0);
+    enum ctl_exit result = get_temporary_fill(&temporary, source, true, &fd);
+    if (result == CTL_OK) {
+        result = source_open_local(source->ctl, temporary.path, &staged);
+    }
+    if (result == CTL_OK) {
+        staged.mode = source->mode;
+        /* Without space for both, the complete copy takes the place of the damaged file. */
+        if (get_into(&staged, local) != CTL_OK) {
+            result = get_publish(source, fd, temporary.path, local);
+        }
+        source_close(&staged);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    temporary_release(&temporary, true);
     return result;
 }
 

@@ -39,10 +39,13 @@ enum ctl_exit get_temporary_end(const struct ctl *ctl, struct get_temporary *tem
 /* `mode`, limited so that the open file is no more readable than the one it will replace. */
 uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old);
 
-/* The four ways of fetching a single file. */
+/* The ways of fetching a single file. */
 enum ctl_exit get_to_stdout(struct source *source, bool shows_progress);
 /* Writes in place to a link, pipe or device that the user named. */
 enum ctl_exit get_into(struct source *source, const char *local);
+/* The same for a regular file, which keeps its inode and is untouched until the copy is complete.
+ */
+enum ctl_exit get_staged(struct source *source, const char *local);
 /* Replaces `local` atomically and durably. */
 enum ctl_exit get_to_file(struct source *source, const char *local);
 /* The same, but it goes on where an earlier run was stopped. */
