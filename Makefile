@@ -308,9 +308,8 @@ ROLE_LIBS := $(MASTER_A) $(CS_A) $(VFS_A) $(LIBGFS_A)
 # The gateway and the master have functions of the same names.
 archives = $(filter-out $(if $(filter $(S3_A),$^),$(MASTER_A) $(CS_A)),$(filter %.a,$^))
 # Two hundred programs are linked, which takes the default linker minutes.
-# mold 1.10 may begin RELRO in an unmapped page, and such a program does not start. With
-# threads, it may spin for ever in its allocator.
-TEST_LINKER = $(if $(shell command -v mold),-fuse-ld=mold -z norelro -Xlinker --no-threads)
+# mold 1.10 is as quick, but has hung on one test, and linked another so that it did not start.
+TEST_LINKER = $(if $(shell command -v ld.gold),-fuse-ld=gold)
 link_roles = $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LINKER) $(1) -o $@ $(filter %.o,$^) \
              -Wl,--start-group $(archives) -Wl,--end-group $(or $(PROG_LIBS),$(PKG_LIBS)) \
              $(RAFT_LIBS) $(DAEMON_LIBS) $(if $(filter $(S3_A),$^),$(S3_LIBS)) $(2)
