@@ -27,7 +27,6 @@ from ._library import lib
 
 NOT_FOUND = 2  # gfs_err.tbl: also what ends a listing
 TIMEOUT = 21
-BAD_RECORD = 67
 _CLASS_RETRY = 1  # enum gfs_err_class
 
 

@@ -10,7 +10,7 @@ from ctypes import (byref, c_bool, c_char_p, c_int, c_int64, c_uint8, c_uint32, 
                     create_string_buffer)
 from typing import Any, Iterable, Iterator
 
-from ._calls import BAD_RECORD, NOT_FOUND, Buffer, Handle, call, check, failure, interruptible, path_bytes
+from ._calls import NOT_FOUND, Buffer, Handle, call, check, failure, interruptible, path_bytes
 from ._checks import Structure, in_range, without_nul
 from ._inode_structs import Call
 from ._library import lib
@@ -28,7 +28,6 @@ PAGE = 256  # entries of a listing that are taken at once
 READ_BYTES = 4 << 20
 MODE_NONE = 0o100000  # for a new file without any permissions
 ACCESS_ACL = b"system.posix_acl_access"
-RECORD_MAGIC = b"GSRC"
 KEEP_ID = 0xffffffff  # for gfs_set_owner
 
 
@@ -211,14 +210,8 @@ class Client(Admin, Inodes):
 
     def append(self, path: Path, records: Any) -> list[int]:
         """Appends a record, or each of a list, exactly once; makes the file. Returns their offsets.
-        A file of plain bytes is refused. For many calls: open_raw(path, WRITE | CREATE).append."""
-        with self.open_raw(path, OpenFlags.READ | OpenFlags.WRITE | OpenFlags.CREATE) as file:
-            with contextlib.suppress(PermissionError):  # appending needs no permission to read
-                attr = file.stat()
-                last_chunk = max(0, attr.size_bytes - 1) // attr.chunk_size_bytes * attr.chunk_size_bytes
-                if all(file.pread(len(RECORD_MAGIC), start).rstrip(b"\0") not in (b"", RECORD_MAGIC)
-                       for start in (last_chunk, 0)):
-                    raise failure(BAD_RECORD, f"{file.name}: not a record file; add bytes with mode 'a'")
+        For many calls: open_raw(path, WRITE | CREATE).append."""
+        with self.open_raw(path, OpenFlags.WRITE | OpenFlags.CREATE) as file:
             if isinstance(records, (bytes, bytearray, memoryview)):
                 return [file.append(records)]
             return file.append_many(list(records))

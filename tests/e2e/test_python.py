@@ -541,11 +541,14 @@ def test_threads_read_records_through_one_file(fs):
     subprocess.run([sys.executable, "-B", "-c", program, fs.master], env=ENV, timeout=60 * SLOW, check=True)
 
 
-def test_append_refuses_a_plain_file(fs):
+def test_a_record_after_plain_bytes_can_be_read(fs):
     fs.write("/text", b"plain\n")
-    with pytest.raises(gfs.BadRecordError, match="not a record file"):
-        fs.append("/text", b"more\n")
-    assert fs.read("/text") == b"plain\n"
+    (offset,) = fs.append("/text", b"more")
+    with pytest.raises(gfs.BadRecordError) as bad:
+        list(fs.records("/text"))
+    assert bad.value.end == offset
+    assert [record.data for record in fs.records("/text", offset)] == [b"more"]
+    assert fs.read("/text").startswith(b"plain\n")
 
 
 def test_mode_a_always_writes_at_the_end(fs):
