@@ -11,6 +11,7 @@ import datetime
 import os
 import random
 import signal
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -18,7 +19,7 @@ import botocore.exceptions
 import pytest
 
 from cluster import MIB
-from mounts import make_mount, write  # noqa: F401
+from mounts import make_mount  # noqa: F401
 from test_mount_restart import crash
 from versions import history, set_versioning
 from waiting import wait_until
@@ -35,9 +36,17 @@ GROUPS = [[f"g{number}/{name}" for name in ("a", "b", "dir/c")] for number in ra
 
 
 class Refused(Exception):
-    """gfsctl has failed."""
+    """gfsctl or dd has failed."""
 
 FAILURES = (botocore.exceptions.ClientError, botocore.exceptions.BotoCoreError, OSError, Refused)
+
+
+def write(path, data, *operands):
+    """In another process. The child that restarts the master closes this one's descriptors first,
+    and closing one with unsynced data waits for the master."""
+    argv = ["dd", f"of={path}", "bs=2M", "iflag=fullblock", *operands]
+    if subprocess.run(argv, input=data, capture_output=True).returncode != 0:
+        raise Refused
 
 
 class Bucket:
@@ -152,14 +161,12 @@ class Change:
         with open(self.path, "rb"):
             for body in self.body, self.body[::-1]:
                 _, before = self.bucket.get(self.key)
-                with open(self.path, "r+b") as file:
-                    file.write(body)
+                write(self.path, body, "conv=nocreat,notrunc")
                 self.bucket.note(self.key, body + before[len(body):])
 
     def mount_append(self):
         _, before = self.bucket.get(self.key)
-        with open(self.path, "ab") as file:
-            file.write(self.body)
+        write(self.path, self.body, "conv=notrunc", "oflag=append")
         self.bucket.note(self.key, before + self.body)
 
     def mount_truncate(self):
