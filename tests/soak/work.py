@@ -159,6 +159,7 @@ class Edits(Workload):
             return
         with contextlib.suppress(FileNotFoundError):
             os.unlink(f"{local}.link")
+        os.close(os.open(local, os.O_RDONLY))  # only an open is sure to find the new upload
         os.link(local, f"{local}.link")
         with contextlib.suppress(*FAILURES):
             self.s3.call("DELETE", path, query="?tagging")
