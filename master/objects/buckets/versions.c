@@ -244,6 +244,17 @@ bool ns_version_at(const struct namespace *ns, const struct ns_resolved *at,
            version_of_entry(ns, entries_lookup(ns, at->dir, &at->name), ret_object, ret_version);
 }
 
+bool ns_prefix_of(const struct namespace *ns, const struct inode *dir, struct ns_object *ret_object)
+{
+    struct inode *bucket = ns_versioned_bucket(ns, dir);
+    char buffer[COMPOUND_KEY_BYTES];
+    const char *prefix =
+        bucket != NULL ? spell_key(ns, dir, (struct path_name){TEXT("")}, bucket, buffer) : NULL;
+    return prefix != NULL &&
+           ns_object_init(ns, bucket, (struct ns_bytes){(const uint8_t *)prefix, strlen(prefix)},
+                          ret_object) == GFS_OK;
+}
+
 /* Whether the archive would be at or below this path. */
 static bool leads_to_archive(const struct namespace *ns, const struct inode *bucket,
                              const struct ns_resolved *at)

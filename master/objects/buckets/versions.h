@@ -54,6 +54,10 @@ bool ns_next_version(const struct namespace *ns, struct inode *file, uint32_t *i
 /* The same for one name. */
 bool ns_version_at(const struct namespace *ns, const struct ns_resolved *at,
                    struct ns_object *ret_object, struct ns_version *ret_version);
+/* Gives ret_object the prefix of the keys below a directory in such a bucket. False: it has none.
+ */
+bool ns_prefix_of(const struct namespace *ns, const struct inode *dir,
+                  struct ns_object *ret_object);
 /* Whether a file at this path would take the id of a locked version. A directory tree is not
  * searched, and is assumed to if the bucket has any. REQUIRES: ns_resolved_has_name. */
 bool ns_would_hide_locked(const struct namespace *ns, const struct ns_resolved *at, bool is_tree);

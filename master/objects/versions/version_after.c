@@ -22,19 +22,15 @@ static void order_arrival(struct service *service, uint64_t id, uint64_t change_
     }
 }
 
-static void add_marker(struct service *service, const struct versions_after *after)
+static void add_markers(struct service *service, const struct vacated *vacated)
 {
-    struct ns_version_change change = version_change_of(service, &after->left);
-    change.uid = after->uid;
-    change.gid = after->gid;
-    change.keeps_directory = true; /* the file was removed by its name, not by its key */
-    struct ns_version_plan plan;
-    if (ns_plan_missing_marker(change.ns, change.object, change.now_ms, &plan) == GFS_OK &&
-        plan.count > 0 && version_prepare_name(service, change.object, &plan.id) == GFS_OK) {
-        enum gfs_err ignored = ns_plan_apply(&change, &plan);
-        (void)ignored;
-        service_save(service);
+    if (vacated->is_tree) {
+        version_mark_tree(service, vacated);
+        return;
     }
+    enum gfs_err ignored =
+        version_add_marker(service, &vacated->object, vacated->uid, vacated->gid);
+    (void)ignored;
 }
 
 static void restore_id(struct service *service, const struct versions_after *after)
@@ -77,8 +73,8 @@ void service_versions_end(struct service *service, const struct request *request
     if (after->relabeled != 0) {
         restore_id(service, after);
     }
-    if (after->left.bucket != NULL) {
-        add_marker(service, after);
+    for (uint32_t i = 0; i < after->vacated_count; i++) {
+        add_markers(service, &after->vacated[i]);
     }
     for (size_t i = 0; i < REQUEST_PATHS_MAX && after->moved[i].inode != 0; i++) {
         order_arrival(service, after->moved[i].inode, after->moved[i].change, after->renames);

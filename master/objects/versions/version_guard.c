@@ -62,21 +62,31 @@ static enum gfs_err leave(struct guard *guard, const struct ns_resolved *at, con
     return GFS_OK;
 }
 
-/* The key gets a delete marker after the request, when it is too late to wait for leases. */
-static enum gfs_err watch_key(struct guard *guard, const struct ns_resolved *at)
+/* The keys at this path get delete markers after the request if they are left without files. For a
+ * single key it is too late by then to wait for leases. */
+static enum gfs_err watch_keys(struct guard *guard, const struct ns_resolved *at)
 {
+    const struct namespace *ns = guard->request->ns;
     struct versions_after *after = guard->after;
+    assert(after->vacated_count < REQUEST_PATHS_MAX);
+    struct vacated *vacated = &after->vacated[after->vacated_count];
     struct ns_version version;
-    if (!ns_version_at(guard->request->ns, at, &after->left, &version) || !version.is_current) {
-        after->left.bucket = NULL;
+    vacated->is_tree = at->inode != NULL && ns_is_populated(at->inode);
+    if (vacated->is_tree
+            ? !ns_prefix_of(ns, at->inode, &vacated->object)
+            : !ns_version_at(ns, at, &vacated->object, &version) || !version.is_current) {
         return GFS_OK;
     }
     struct inode_attr attr;
-    ns_attr(guard->request->ns, version.file, &attr);
+    ns_attr(ns, at->inode, &attr);
     after->applies = true;
-    after->uid = attr.uid;
-    after->gid = attr.gid;
-    enum gfs_err err = version_prepare_name(guard->service, &after->left, &version.id);
+    after->vacated_count++;
+    vacated->uid = attr.uid;
+    vacated->gid = attr.gid;
+    if (vacated->is_tree) {
+        return GFS_OK;
+    }
+    enum gfs_err err = version_prepare_name(guard->service, &vacated->object, &version.id);
     service_save(guard->service);
     return err;
 }
@@ -139,7 +149,7 @@ static enum gfs_err guard_remove(struct guard *guard)
         return GFS_ERR_PERM;
     }
     enum gfs_err err = guard_need_archive(guard, at->inode);
-    err = err == GFS_OK ? watch_key(guard, at) : err;
+    err = err == GFS_OK ? watch_keys(guard, at) : err;
     return err == GFS_OK ? leave(guard, at, NULL) : err;
 }
 
@@ -176,7 +186,10 @@ static enum gfs_err guard_rename(struct guard *guard)
     if (err == GFS_OK) {
         err = guard_need_archive(guard, from->inode);
     }
-    err = err == GFS_OK ? watch_key(guard, from) : err;
+    err = err == GFS_OK ? watch_keys(guard, from) : err;
+    if (err == GFS_OK && (exchanges || ns_file_format(from->inode) != NS_FORMAT_REGULAR)) {
+        err = watch_keys(guard, to);
+    }
     err = err == GFS_OK ? leave(guard, from, to->dir) : err;
     if (err == GFS_OK) {
         err = leave(guard, to, exchanges ? from->dir : NULL);
@@ -490,7 +503,7 @@ static bool admit(struct service *service, const struct request *request,
     if (request->saved != NULL) {
         guard.keep.kept = *(const struct versions_kept *)request->saved;
     }
-    memset(ret_after, 0, offsetof(struct versions_after, left.key));
+    memset(ret_after, 0, offsetof(struct versions_after, vacated));
     if (is_done(service, request)) {
         return true;
     }

@@ -12,6 +12,13 @@ struct versions_kept {
     uint64_t file;                    /* whose leases have ended */
 };
 
+/* A key that may be losing its file, or the common prefix of a tree's keys. */
+struct vacated {
+    bool is_tree;
+    uint32_t uid, gid; /* of what leaves */
+    struct ns_object object;
+};
+
 /* What remains to be done after a request. */
 struct versions_after {
     bool applies;
@@ -29,9 +36,8 @@ struct versions_after {
     } twinned;          /* a file whose archived copies get its new attributes */
     uint64_t relabeled; /* a file whose new record must not change its identity; 0: none */
     struct object_identity identity;
-    /* The owner and the key of a file that may be leaving it; bucket is NULL if there is none. */
-    uint32_t uid, gid;
-    struct ns_object left; /* last: the key is not initialized */
+    uint32_t vacated_count;
+    struct vacated vacated[REQUEST_PATHS_MAX]; /* last: it is not initialized */
 };
 
 /* ---- version_after.c ---- */
@@ -81,6 +87,14 @@ struct version_keep {
  */
 void version_keep_begin(struct op *take_op, const struct inode *top,
                         const struct version_keep *keep);
+
+/* ---- version_markers.c ---- */
+
+/* Unless the key has a file, a marker or no version, as a journal entry of its own. */
+enum gfs_err version_add_marker(struct service *service, const struct ns_object *object,
+                                uint32_t uid, uint32_t gid) GFS_MUST_CHECK;
+/* The same for all keys of a tree, which may take many ticks. */
+void version_mark_tree(struct service *service, const struct vacated *tree);
 
 /* ---- version_alter.c ---- */
 
