@@ -193,11 +193,28 @@ def test_nobody_gains_by_the_loss_of_an_acl(cluster, mode, entry, expected):
     cluster.ok("put", "old", "new", "/d/")
     cluster.ok("setfacl", entry, "/d/old")
     cluster.ok("get", "-r", "/d", ".")
+    cluster.ok("get", "-r", "/d", "tree/")
+    cluster.ok("put", "-r", "d", "/tree/")
+    write("linked", b"", 0o644)
+    os.symlink("linked", "link")
     cluster.ok("cp", "/d/old", "/copy")
+    cluster.ok("put", "d/old", "/put")
+    cluster.ok("put", "--resume", "d/old", "/resumed")
+    for options in ["got"], ["link"], ["resumed", "--resume"]:
+        cluster.ok("get", "/d/old", *options)
+
+    os.mkdir("plain")
+    write("plain/old", b"plain")
+    os.setxattr("plain/old", "user.a", b"1")
+    cluster.ok("put", "-r", "--force", "plain/.", "/tree/d")
     cluster.ok("put", "--force", "new", "/d/old")
     cluster.ok("get", "/d/new", "d/old")
-    assert cluster_mode(cluster, "/copy") == cluster_mode(cluster, "/d/old") == expected
-    assert mode_of("d/old") == expected
+    cluster.ok("put", "plain/old", "/plain/d/")
+    cluster.ok("get", "-r", "/plain/d", "tree")
+    found = {path: cluster_mode(cluster, path)
+             for path in ("/copy", "/put", "/resumed", "/d/old", "/tree/d/old")}
+    found |= {path: mode_of(path) for path in ("got", "linked", "resumed", "d/old", "tree/d/old")}
+    assert found == dict.fromkeys(found, expected)
 
 
 def test_an_acl_that_is_inherited_again_limits_nothing(cluster):

@@ -130,6 +130,15 @@ def test_the_default_binds_all_interfaces_and_no_failed_upload(site, s3, locked)
     assert "below the directory: 3" in site.cluster.fails("rm", "-r", f"/buckets/{locked}").err
 
 
+def test_a_resumable_put_leaves_no_part_under_a_default(site, s3, locked, tmp_path):
+    set_default(s3, locked, Mode="GOVERNANCE", Days=1)
+    source = tmp_path / "f"
+    source.write_bytes(b"kept")
+    put = site.cluster.ctl("put", "--resume", source, f"/buckets/{locked}/dir/")
+    assert put.code == 0 and "write-once" in put.err
+    assert "retention" in site.cluster.fails("truncate", "0", f"/buckets/{locked}/dir/f").err
+
+
 def test_lifecycle_rules_skip_protected_versions(site, s3, locked):
     held = put(s3, locked, ObjectLockLegalHoldStatus="ON")
     put(s3, locked)

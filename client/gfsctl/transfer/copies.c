@@ -1,5 +1,6 @@
 #include "copies.h"
 
+#include <linux/xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -189,6 +190,25 @@ static struct side_file file_of(const struct copies *copies, unsigned worker,
                               .worker = worker};
 }
 
+/* A source with an ACL of its own says by that who may read the copy. */
+static enum ctl_exit limit_by_old_acl(const struct copies *copies, const struct copy_job *job,
+                                      struct side_file *file)
+{
+    struct side_bytes lost = {0};
+    enum side_result result = SIDE_REFUSED;
+    if (file->old.exists && job->there.has_xattrs &&
+        (!job->file.has_xattrs ||
+         side_find_xattr(&copies->from, job->from, XATTR_NAME_POSIX_ACL_ACCESS) != SIDE_DONE)) {
+        result =
+            copies->to.ops->get_xattr(&copies->to, job->to, XATTR_NAME_POSIX_ACL_ACCESS, &lost);
+    }
+    file->wanted.mode =
+        modes_limit_acl(file->wanted.mode, (struct modes_acl){lost.data, lost.len_bytes},
+                        (struct modes_acl){0});
+    free(lost.data);
+    return result == SIDE_FAILED ? CTL_FAILED : CTL_OK;
+}
+
 static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
                                   const struct copy_job *job)
 {
@@ -198,6 +218,9 @@ static enum ctl_exit copies_store(struct copies *copies, unsigned worker,
     if (job->there.kind != SIDE_NOTHING && !copies->replaces) {
         return ctl_fail(copies->to.ctl, "%s: already exists, and %s; use --force to replace it",
                         job->to, job->there.may_be_lost ? "cannot be read" : "differs");
+    }
+    if (limit_by_old_acl(copies, job, &file) != CTL_OK) {
+        return CTL_FAILED;
     }
     if (job->there.may_be_lost && job->there.kind == job->file.kind) {
         side_inherit_from_lost(&file.wanted, &job->there);

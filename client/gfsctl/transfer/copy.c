@@ -15,17 +15,19 @@ static enum ctl_exit copy_to(struct source *source, const char *path, const stru
     if (old->type == GFS_TYPE_DIR) {
         return ctl_fail(ctl, "%s: is a directory; choose another name", path);
     }
-    struct put_target target = put_target_for(source, path, old);
     struct gfs_inode_attr attr = {.struct_size = sizeof attr};
     enum gfs_err err = gfs_stat_inode(ctl->fs, source->name, NULL, &attr);
     if (err != GFS_OK) {
         return ctl_fail_gfs(ctl, err, NULL);
     }
+    if (attr.has_xattrs && source_read_acl(source) != CTL_OK) {
+        return CTL_FAILED;
+    }
+    struct put_target target = put_target_for(source, path, old);
     if (put_match_source(&target, source, attr.goal, attr.is_encrypted) != CTL_OK) {
         return CTL_FAILED;
     }
     target.options.chunk_size_bytes = source->attr.chunk_size_bytes;
-    target.acl_source = attr.has_xattrs ? source->name : NULL;
     target.replaces = true;
     target.shows_progress = ctl->shows_progress;
     interrupt_install();

@@ -103,7 +103,7 @@ static enum ctl_exit get_source(struct source *source)
     if (!strcmp(local, "-") && ctl->number == 0) {
         return get_to_stdout(source, true);
     }
-    if (get_prepare_target(ctl, local, &is_dir) != CTL_OK) {
+    if (source_read_acl(source) != CTL_OK || get_prepare_target(ctl, local, &is_dir) != CTL_OK) {
         return CTL_FAILED;
     }
     char *target = is_dir ? ctl_join(local, ctl_basename(ctl->args[0])) : ctl_escape(local, false);

@@ -3,15 +3,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <linux/xattr.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "acl.h"
 #include "common/base/base.h"
 #include "part.h"
 
@@ -112,10 +111,16 @@ enum ctl_exit get_to_stdout(struct source *source, bool shows_progress)
     return get_copy(source, &sink_stdout, false, shows_progress);
 }
 
+/* The source's permissions, for a copy that has no ACL. */
+static uint32_t plain_mode(const struct source *source)
+{
+    return modes_limit_acl(source->mode, source->acl, (struct modes_acl){0});
+}
+
 /* Before any data is written: takes from a regular file the read access that the source lacks. */
 static int restrict_in_place(int fd, const struct stat *st, const struct source *source)
 {
-    const struct modes_old limit = {.exists = true, .mode = source->mode};
+    const struct modes_old limit = {.exists = true, .mode = plain_mode(source)};
     uint32_t mode = modes_limit(st->st_mode & ALLPERMS, &limit);
     bool is_done = mode == (st->st_mode & ALLPERMS) || fchmod(fd, mode) == 0;
     return is_done && ftruncate(fd, 0) == 0 ? 0 : errno;
@@ -133,7 +138,7 @@ enum ctl_exit get_into(struct source *source, const char *local)
     }
     /* O_CREAT only for dangling links: Linux refuses it for other users' pipes in /tmp. */
     int create = access(local, F_OK) ? O_CREAT : 0;
-    struct sink sink = {open(local, O_WRONLY | O_CLOEXEC | create, source->mode), local};
+    struct sink sink = {open(local, O_WRONLY | O_CLOEXEC | create, plain_mode(source)), local};
     int error = sink.fd < 0 || fstat(sink.fd, &st) != 0 ? errno : 0;
     bool is_regular = S_ISREG(st.st_mode);
     if (is_regular) {
@@ -235,24 +240,16 @@ uint32_t get_limit_mode(int fd, uint32_t mode, const struct modes_old *old)
     return is_same_group ? modes_limit(mode, old) : modes_limit_other_group(mode, old);
 }
 
-/* Free its data. */
-static struct modes_acl read_acl(const char *path)
-{
-    char *data = ctl_alloc(XATTR_SIZE_MAX);
-    ssize_t len = lgetxattr(path, XATTR_NAME_POSIX_ACL_ACCESS, data, XATTR_SIZE_MAX);
-    return (struct modes_acl){data, len > 0 ? (size_t)len : 0};
-}
-
 /* Gives the complete file its permissions and renames it to `local`, durably. */
 static enum ctl_exit get_publish(const struct source *source, int fd, const char *temporary,
                                  const char *local)
 {
     struct modes_old old = {0};
     struct stat st;
-    uint32_t mode = source->mode & ~ctl_umask();
+    uint32_t mode = plain_mode(source) & ~ctl_umask();
     if (lstat(local, &st) == 0 && S_ISREG(st.st_mode)) {
         old = (struct modes_old){.exists = true, .mode = st.st_mode, .gid = st.st_gid};
-        const struct modes_acl lost = read_acl(local), now = read_acl(temporary);
+        const struct modes_acl lost = acl_of_local(-1, local), now = acl_of_local(fd, NULL);
         mode = modes_limit_acl(mode, lost, now);
         free(lost.data);
         free(now.data);
@@ -292,7 +289,7 @@ enum ctl_exit get_staged(struct source *source, const char *local)
         result = source_open_local(source->ctl, temporary.path, &staged);
     }
     if (result == CTL_OK) {
-        staged.mode = source->mode;
+        staged.mode = plain_mode(source);
         /* Without space for both, the complete copy takes the place of the damaged file. */
         if (get_into(&staged, local) != CTL_OK) {
             result = get_publish(source, fd, temporary.path, local);

@@ -25,6 +25,9 @@ static enum ctl_exit put_check(struct ctl *ctl)
 static enum ctl_exit put_to(struct source *source, const char *path, const struct gfs_attr *old)
 {
     const struct ctl *ctl = source->ctl;
+    if (source_read_acl(source) != CTL_OK) {
+        return CTL_FAILED;
+    }
     struct put_target target = put_target_for(source, path, old);
     if (old->type == GFS_TYPE_DIR) {
         return ctl_fail(ctl, "%s: is a directory; choose another name", path);

@@ -1,9 +1,9 @@
 #include "put_file.h"
 
-#include <linux/xattr.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "acl.h"
 #include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
 #include "gfs_limits.h"
@@ -22,6 +22,7 @@ struct put_target put_target_for(const struct source *source, const char *path,
                     .chunk_size_bytes = ctl->chunk_size_bytes,
                     .mode = source->mode ? source->mode : GFS_MODE_NONE,
                     .expected_bytes = source->size_bytes},
+        .source_acl = source->acl,
         .replaces = ctl_has(ctl, CTL_OPTION_FORCE),
     };
     if (source->is_stream) {
@@ -76,24 +77,21 @@ enum ctl_exit put_match_source(struct put_target *target, const struct source *s
     return CTL_OK;
 }
 
-/* Limits *mode, that of the new `file`, by the ACL of the file at `path`, which it will lack. */
-static enum gfs_err limit_by_acl(struct gfs *fs, const char *path, struct gfs_file *file,
-                                 uint32_t *mode)
+/* Limits *mode, that of the new `file`, by the ACLs of its source and of the file that it replaces.
+ */
+static enum gfs_err limit_by_acls(const struct put_target *target, struct gfs_file *file,
+                                  uint32_t *mode)
 {
-    const struct gfs_call call = {.struct_size = sizeof call, .file = file};
-    struct modes_acl lost = {0}, now = {0};
-    enum gfs_err err = gfs_getxattr_at(fs, 0, path, XATTR_NAME_POSIX_ACL_ACCESS, &lost.data,
-                                       &lost.len_bytes, NULL);
-    if (err == GFS_OK) {
-        err = gfs_getxattr_at(fs, gfs_file_inode(file), "", XATTR_NAME_POSIX_ACL_ACCESS, &now.data,
-                              &now.len_bytes, &call);
-        *mode = modes_limit_acl(*mode, lost, now);
+    struct gfs *fs = target->ctl->fs;
+    struct modes_acl old = {0}, now = {0};
+    enum gfs_err err = target->old.exists ? acl_of_cluster(fs, target->path, NULL, &old) : GFS_OK;
+    if (err == GFS_OK && old.len_bytes + target->source_acl.len_bytes > 0) {
+        err = acl_of_cluster(fs, NULL, file, &now);
+        *mode = modes_limit_acl(modes_limit_acl(*mode, old, now), target->source_acl, now);
     }
-    gfs_free(lost.data);
-    gfs_free(now.data);
-    bool has_none =
-        err == GFS_ERR_NO_ATTR || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_UNSUPPORTED;
-    return has_none ? GFS_OK : err;
+    free(old.data);
+    free(now.data);
+    return err;
 }
 
 /* The master chooses the group and the goal, and may apply a default ACL. So the file is created
@@ -109,12 +107,7 @@ static enum gfs_err match_old(const struct ctl *ctl, const struct put_target *ta
     }
     uint32_t mode = attr.gid == target->old.gid ? modes_limit(attr.mode, &target->old)
                                                 : modes_limit_other_group(attr.mode, &target->old);
-    if (target->old.exists) {
-        err = limit_by_acl(ctl->fs, target->path, *file, &mode);
-    }
-    if (err == GFS_OK && target->acl_source != NULL) {
-        err = limit_by_acl(ctl->fs, target->acl_source, *file, &mode);
-    }
+    err = limit_by_acls(target, *file, &mode);
     if (err != GFS_OK) {
         return err;
     }
@@ -151,7 +144,8 @@ enum ctl_exit put_open(const struct ctl *ctl, const struct put_target *target, c
         ctl->command->options[CTL_OPTION_UNENCRYPTED]) {
         return ctl_fail_gfs(ctl, err, "or add --unencrypted");
     }
-    if (err == GFS_OK && (target->old.exists || target->old.goal != 0)) {
+    if (err == GFS_OK &&
+        (target->old.exists || target->old.goal != 0 || target->source_acl.len_bytes > 0)) {
         err = match_old(ctl, target, path, flags, &file);
     }
     if (ctl_report_with(ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR) != CTL_OK) {
@@ -390,6 +384,13 @@ static bool is_write_once(struct gfs *fs, const char *path)
         }
     }
     gfs_free(policy);
+    /* A bucket's default retention is no policy. */
+    for (char *slash; !retains && (slash = strrchr(dir, '/')) != NULL && slash > dir;) {
+        struct gfs_inode_attr attr = {.struct_size = sizeof attr};
+        *slash = '\0';
+        retains = gfs_stat_inode(fs, dir, NULL, &attr) == GFS_OK && attr.object_lock &&
+                  attr.retention_mode != GFS_RETENTION_NONE;
+    }
     free(dir);
     return retains;
 }

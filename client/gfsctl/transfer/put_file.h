@@ -14,11 +14,11 @@ struct put_target {
     const char *path;
     /* mode: permissions, 0 for the cluster's default, or GFS_MODE_NONE */
     struct gfs_create_options options;
-    struct modes_old old;     /* limits the mode and the goal */
-    const char *acl_source;   /* a file whose ACL is not copied, and limits the mode; may be NULL */
-    bool is_encrypted;        /* it requires encrypted disks */
-    uint32_t source_dir_goal; /* 0: the source is in no cluster, or has a code */
-    bool marks_goal;          /* the source's was set on the file itself */
+    struct modes_old old;        /* limits the mode and the goal */
+    struct modes_acl source_acl; /* borrowed; it is not copied, and limits the mode */
+    bool is_encrypted;           /* it requires encrypted disks */
+    uint32_t source_dir_goal;    /* 0: the source is in no cluster, or has a code */
+    bool marks_goal;             /* the source's was set on the file itself */
     bool replaces;
     bool source_is_plain; /* it is known to have no extended attributes */
     bool shows_progress;

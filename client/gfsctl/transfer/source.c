@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "acl.h"
 #include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/tree/tree.h"
 #include "common/base/base.h"
@@ -111,8 +112,22 @@ enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
     return CTL_OK;
 }
 
+enum ctl_exit source_read_acl(struct source *source)
+{
+    if (source->is_stream || (source->mode & (S_IRWXG | S_IRWXO)) == 0) {
+        return CTL_OK;
+    }
+    if (source->file == NULL) {
+        source->acl = acl_of_local(source->fd, NULL);
+        return CTL_OK;
+    }
+    return ctl_report(source->ctl,
+                      acl_of_cluster(source->ctl->fs, source->name, NULL, &source->acl));
+}
+
 void source_close(struct source *source)
 {
+    free(source->acl.data);
     if (source->fd >= 0) {
         close(source->fd);
     }

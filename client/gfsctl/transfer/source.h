@@ -8,6 +8,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "common/auth/auth.h"
+#include "modes.h"
 
 struct source {
     const struct ctl *ctl;
@@ -26,6 +27,7 @@ struct source {
     struct stat st;       /* local */
     bool is_fresh;        /* local: changed so recently that another change may not show in `st` */
     struct gfs_attr attr; /* in the cluster */
+    struct modes_acl acl; /* only after source_read_acl */
 
     uint64_t offset;                      /* of the next piece */
     uint32_t crc;                         /* of the bytes before `offset`; only for printing */
@@ -51,6 +53,8 @@ enum ctl_exit source_open_local(const struct ctl *ctl, const char *path, struct 
 /* Reads the file up to its present size, not what is appended later. */
 enum ctl_exit source_open_cluster(const struct ctl *ctl, const char *path,
                                   struct source *ret_source);
+/* For a copy that will lack the ACL, which then limits its mode. */
+enum ctl_exit source_read_acl(struct source *source);
 void source_close(struct source *source);
 /* Opens the file that the first operand leads to, and runs `use` on it. */
 enum ctl_exit source_with_operand(const struct ctl *ctl,
