@@ -6,6 +6,7 @@
 #define MASTER_CLUSTER_COPIES_H
 
 #include "export_log.h"
+#include "export_ring.h"
 #include "master/core/service/core.h"
 #include "tell_seal.h"
 

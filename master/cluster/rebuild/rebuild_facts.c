@@ -56,13 +56,13 @@ struct head {
     uint64_t stamp;
     uint8_t gone;
     uint8_t teller_count;
-    uint16_t tellers[REBUILD_TELLERS];
+    uint16_t tellers[EXPORT_COPIES];
 };
 
 /* Those with the newest copy come first, and take the places of the others. */
 static void add_teller(struct head *head, uint16_t teller, bool has_newest)
 {
-    bool has_room = head->teller_count < REBUILD_TELLERS;
+    bool has_room = head->teller_count < EXPORT_COPIES;
     if (has_newest) {
         memmove(head->tellers + 1, head->tellers, sizeof(head->tellers) - sizeof(teller));
         head->tellers[0] = teller;

@@ -11,8 +11,6 @@
 #include "master/cluster/copies/copies.h"
 #include "rebuild.pb-c.h"
 
-#define REBUILD_TELLERS 3u /* as many as a record has owners */
-
 struct rebuild_facts;
 
 /* Starts empty; removes any leftover database. */
@@ -35,7 +33,7 @@ struct rebuild_fact {
     const uint8_t *value;
     size_t value_bytes;
     uint64_t stamp;
-    uint16_t tellers[REBUILD_TELLERS]; /* servers with a copy of this key, of any age */
+    uint16_t tellers[EXPORT_COPIES]; /* servers with a copy of this key, of any age */
     uint8_t teller_count;
     uint64_t number; /* in the order of keys, the same each time */
 };

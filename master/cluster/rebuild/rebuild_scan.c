@@ -125,7 +125,7 @@ static bool is_doubtful(const struct rebuild_writer *writer, const struct rebuil
  * Doubtful files still go to /lost+found, and keep their records. */
 bool rebuild_is_obsolete(const struct rebuild_writer *writer, const struct rebuild_fact *fact)
 {
-    if (writer->owners - writer->current_owners >= min_u64(writer->owners, REBUILD_TELLERS) ||
+    if (writer->owners - writer->current_owners >= min_u64(writer->owners, EXPORT_COPIES) ||
         !is_doubtful(writer, fact)) {
         return false;
     }
