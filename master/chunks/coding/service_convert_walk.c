@@ -91,7 +91,8 @@ static bool adjust(struct planner *planner, const struct chunk *chunk,
     return needs_mark || needs_goal;
 }
 
-/* A change of a chunk marks only its owner, and a server that goes or comes marks no file. */
+/* A change of a chunk marks only its owner, and a server that goes or comes marks no file. With
+ * surplus replicas, that can change the chunk's safety while it keeps enough of them. */
 static bool may_get_work(const struct planner *planner, const struct chunk *chunk,
                          const struct repair_health *health)
 {
@@ -99,7 +100,7 @@ static bool may_get_work(const struct planner *planner, const struct chunk *chun
     return chunk->references > 1 ||
            ns_chunk_owner(service_ns(planner->service), chunk) != planner->file.inode ||
            !chunk_is_marked_with_parts(map, chunk) || health->under ||
-           health->good.count > chunk_layout(map, chunk).replicas;
+           chunk->location_count > chunk_layout(map, chunk).replicas || health->parts.has_surplus;
 }
 
 static bool examine(void *arg, const struct inode *file, uint32_t index, const struct chunk *chunk)

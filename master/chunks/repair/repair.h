@@ -141,6 +141,7 @@ struct repair_parts {
     uint32_t sound;        /* of those: on a disk that is not failing */
     uint32_t corrupt;      /* of the others: most of their blocks may still be read */
     uint32_t awaited;      /* likewise: on a server that is expected back */
+    bool has_surplus;      /* a part has several replicas, of any state */
     struct spread single;  /* the servers of the parts that have exactly one good replica */
     struct spread servers; /* also those that are down; for a part, of its siblings only */
 };

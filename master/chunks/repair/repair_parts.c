@@ -33,6 +33,7 @@ static void count_part(const struct repair_view *view, const struct chunk *part,
     if (only != NULL) {
         spread_add(&parts->single, only);
     }
+    parts->has_surplus |= part->location_count > 1;
     parts->good += good;
     parts->sound += sound;
     parts->corrupt += corrupt && !good;
@@ -46,6 +47,7 @@ void repair_count_parts(const struct repair_view *view, const struct chunk *chun
         chunk->extended || chunk_is_part(chunk) ? chunk_stripe_set(view->map, chunk) : NULL;
     ret_parts->code = set != NULL ? set->code : (struct code){0};
     ret_parts->good = ret_parts->sound = ret_parts->corrupt = ret_parts->awaited = 0;
+    ret_parts->has_surplus = false;
     ret_parts->servers.count = ret_parts->single.count = 0;
     for (uint32_t i = 0; i < code_parts(ret_parts->code); i++) {
         const struct chunk *part = stripe_set_part(view->map, set, i);
