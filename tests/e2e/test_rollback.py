@@ -355,6 +355,17 @@ def test_a_restore_shows_later_appends_and_can_be_repeated(cluster, folder):
     assert logged(cluster.master, "metadata_outdated") == 0
 
 
+def test_a_restore_keeps_later_appends_beyond_the_quota_of_its_backup(cluster, tmp_path):
+    cluster.ok("mkdir", "/d")
+    cluster.ok("append", "/d/log", stdin=b"one")
+    cluster.ok("policy", "set", "--force", "/d", "quota_bytes=1")
+    cluster.ok("backup", tmp_path)
+    cluster.ok("policy", "set", "/d", "quota_bytes=1M")
+    cluster.ok("append", "/d/log", stdin=b"two")
+    restore(cluster, str(tmp_path))
+    wait_until(lambda: records(cluster, "/d/log") == ["one", "two"], "later appends", 10)
+
+
 @pytest.mark.parametrize("goal", [1, 3])
 def test_a_report_during_a_truncation_does_not_grow_a_restored_chunk(make_cluster, folder, goal):
     cluster = make_cluster(servers=goal, master_options=QUICK + ["--goal", str(goal)],

@@ -48,3 +48,21 @@ def test_acknowledged_records_are_there_after_a_kill(make_cluster):
                     file.append(records[-1])
             restart_after_kill(cluster)
             assert [record.data for record in fs.records("/log")] == records
+
+
+def test_a_quota_that_is_set_during_the_recovery_drops_no_record(make_cluster):
+    cluster = make_cluster(master_options=EAGER)
+    cluster.ok("mkdir", "/d")
+    records = [b"record %d" % number for number in range(20)]
+    with gfs.connect(cluster.master.addr) as fs:
+        with fs.open_raw("/d/log", gfs.OpenFlags.WRITE | gfs.OpenFlags.CREATE) as file:
+            for record in records:
+                file.append(record)
+            cluster.master.kill()
+        for server in cluster.servers:
+            server.terminate()
+        cluster.master.start()
+        cluster.ok("policy", "set", "--force", "/d", "quota_bytes=1")
+        for server in cluster.servers:
+            server.start()
+        assert [record.data for record in fs.records("/d/log")] == records

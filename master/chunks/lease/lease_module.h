@@ -128,6 +128,9 @@ void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksRe
 /* Makes the chunk, and its file, so long. The change is left in service_changes. */
 enum gfs_err service_append_commit(struct service *service, const struct chunk *chunk,
                                    uint32_t length_bytes, uint64_t *ret_inode) GFS_MUST_CHECK;
+/* The same for records that may have been acknowledged, which no quota may refuse. */
+enum gfs_err service_append_recover(struct service *service, const struct chunk *chunk,
+                                    uint32_t length_bytes, uint64_t *ret_inode) GFS_MUST_CHECK;
 
 /* ---- service_lazy.c ---- */
 /* Call for each chunk of an APPENDED, with its result. True: the chunk is listed. */

@@ -40,3 +40,12 @@ enum gfs_err service_append_commit(struct service *service, const struct chunk *
                               (uint64_t)index * attr.chunk_size_bytes + length_bytes, &commit, 1,
                               service_wall_ms(), service_changes(service));
 }
+
+enum gfs_err service_append_recover(struct service *service, const struct chunk *chunk,
+                                    uint32_t length_bytes, uint64_t *ret_inode)
+{
+    unsigned former = ns_add_exemptions(service_ns(service), EXEMPT_QUOTAS);
+    enum gfs_err err = service_append_commit(service, chunk, length_bytes, ret_inode);
+    ns_reset_exemptions(service_ns(service), former);
+    return err;
+}

@@ -106,7 +106,7 @@ static void save(struct service *service)
 /* ---- appends ------------------------------------------------------------------------------- */
 
 /* Not in a group, whose followers answer reads and may be of an older release. Not under a quota,
- * which could refuse at a recovery what it allowed before. */
+ * which a recovery could exceed. */
 static bool may_be_listed(const struct service *service, const struct chunk *chunk)
 {
     uint64_t room = 0;
@@ -200,15 +200,13 @@ static bool finish(struct service *service, struct lazy_chunk *entry, const stru
 {
     uint64_t inode = 0;
     uint32_t length_bytes = entry->shortest_bytes;
-    if (chunk != NULL && length_bytes > chunk->length_bytes) {
-        enum gfs_err err = service_append_commit(service, chunk, length_bytes, &inode);
-        if (err != GFS_OK && err != GFS_ERR_QUOTA) {
-            return false;
-        }
+    if (chunk != NULL && length_bytes > chunk->length_bytes &&
+        service_append_recover(service, chunk, length_bytes, &inode) != GFS_OK) {
+        return false;
     }
     forget(module_lazy(service), entry);
     save(service);
-    if (inode != 0 && chunk->length_bytes == length_bytes) {
+    if (inode != 0) {
         service_wait_wake(service, inode);
         service_event(service, EVENT_APPENDS_RECOVERED, "handle=%016llx length=%u",
                       (unsigned long long)chunk->handle, length_bytes);

@@ -96,7 +96,7 @@ void service_lengths_note(struct service *service, const struct chunk *chunk, ui
 static void grow(struct service *service, const struct chunk *chunk, uint32_t length_bytes)
 {
     uint64_t inode = 0;
-    enum gfs_err err = service_append_commit(service, chunk, length_bytes, &inode);
+    enum gfs_err err = service_append_recover(service, chunk, length_bytes, &inode);
     if (err == GFS_OK) {
         service_save(service);
         service_wait_wake(service, inode);

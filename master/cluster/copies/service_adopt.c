@@ -402,7 +402,7 @@ static bool adopt_one(struct service_adopt *adopt, const struct finding *finding
     uint64_t inode = 0;
     if (finding->record.length > chunk->length_bytes && chunk->references == 1) {
         /* If this fails, the chunk keeps the length that it has in the backup. */
-        err = service_append_commit(service, chunk, finding->record.length, &inode);
+        err = service_append_recover(service, chunk, finding->record.length, &inode);
         (void)err;
     }
     service_save(service);
