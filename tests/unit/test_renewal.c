@@ -56,6 +56,14 @@ static void a_long_lease_covers_only_what_was_asked_for(void **state)
     assert_false(renewal_answered(&renewal, &LONG));
 }
 
+static void a_short_lease_ends_before_a_fast_master_ends_it(void **state)
+{
+    struct renewal renewal = {0};
+    renewal_ask(&renewal, 1000, dirs);
+    assert_true(renewal_answered(&renewal, &(Gfs__NameLeaseReply){.duration_ms = 200}));
+    assert_in_range(renewal.until_ms, renewal.due_ms + 60, 1150);
+}
+
 static void a_filter_loses_no_inode(void **state)
 {
     const uint64_t step = 123456789;
@@ -77,6 +85,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_master_sets_the_pace),
         cmocka_unit_test(a_long_lease_covers_only_what_was_asked_for),
+        cmocka_unit_test(a_short_lease_ends_before_a_fast_master_ends_it),
         cmocka_unit_test(a_filter_loses_no_inode),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

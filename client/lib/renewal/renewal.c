@@ -14,6 +14,7 @@
 #define WANTED_MS        1000U /* after a call that could have used the lease */
 #define WANTED_DURATIONS 4ULL  /* likewise, if that is longer */
 #define FORGET_DIRS_MS   60000U
+#define MARGIN_MIN_MS    50U /* a short lease tolerates more drift, since it is renewed early */
 
 struct renewal_poll renewal_plan_poll(uint32_t timeout_ms, uint32_t pace_ms)
 {
@@ -68,8 +69,8 @@ bool renewal_answered(struct renewal *renewal, const Gfs__NameLeaseReply *reply)
     if (reply == NULL || reply->duration_ms == 0 || renewal->is_void) {
         return false;
     }
-    renewal->until_ms =
-        renewal->sent_ms + reply->duration_ms - reply->duration_ms / RENEWAL_DRIFT_PART;
+    uint64_t margin_ms = max_u64(reply->duration_ms / RENEWAL_DRIFT_PART, MARGIN_MIN_MS);
+    renewal->until_ms = renewal->sent_ms + max_u64(reply->duration_ms, margin_ms) - margin_ms;
     renewal->granted = renewal->asked;
     renewal->granted.is_full |= !reply->is_long;
     return true;
