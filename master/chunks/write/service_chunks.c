@@ -286,23 +286,14 @@ static bool begin_copy(struct op *op, const struct inode *inode, const struct ch
     return true;
 }
 
-static void ask(struct op *op, uint32_t failed_version)
+static void ask_for_file(struct op *op, struct inode *inode, uint32_t failed_version)
 {
     struct service *service = op->service;
-    struct inode *inode;
-    enum gfs_err err = ns_inode_live(service_ns(service), op->inode, &inode);
-    if (err == GFS_OK) {
-        err = service_check_write(op->service, inode, op->detail);
-    }
-    if (err != GFS_OK) {
-        op_fail(op, err, 0, NULL);
-        return;
-    }
     if (service_snapshot_holds(service, inode)) {
         op_fail(op, GFS_ERR_BUSY, 0, "a snapshot of it is being made");
         return;
     }
-    err = service_before_change(service, inode);
+    enum gfs_err err = service_before_change(service, inode);
     if (err != GFS_OK) {
         op_fail(op, err, 0, "a snapshot of it is being made");
         return;
@@ -330,15 +321,33 @@ static void ask(struct op *op, uint32_t failed_version)
         failed_version = chunk->version;
     }
     err = lease_ask(service_leases(service), &state, failed_version, &op->waiter, loop_now_ms());
-    if (asker_of(op)->has_uncommitted) {
-        lease_note_uncommitted(service_leases(service), op->handle, loop_now_ms());
-    }
     if (err == GFS_ERR_NO_REPLICA) {
         ask_without_replicas(op, inode, chunk);
     } else if (err != GFS_OK) {
         fail_lease(op, err);
     }
     service_run_effects(service);
+}
+
+static void ask(struct op *op, uint32_t failed_version)
+{
+    struct service *service = op->service;
+    struct inode *inode;
+    enum gfs_err err = ns_inode_live(service_ns(service), op->inode, &inode);
+    if (err == GFS_OK) {
+        err = service_check_write(op->service, inode, op->detail);
+    }
+    if (err != GFS_OK) {
+        op_fail(op, err, 0, NULL);
+        return;
+    }
+    const struct chunk *chunk = ns_chunk_at(service_ns(service), inode, op->index);
+    uint64_t unfinished = chunk != NULL && asker_of(op)->has_uncommitted ? chunk->handle : 0;
+    ask_for_file(op, inode, failed_version);
+    /* Also if this writer waits for a snapshot or a copy, the others must not replace its chunk. */
+    if (unfinished != 0) {
+        lease_note_uncommitted(service_leases(service), unfinished, loop_now_ms());
+    }
 }
 
 /* The chunk for record appends: the last one, or a new one if the last is sealed. */
