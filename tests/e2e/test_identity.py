@@ -1,13 +1,20 @@
 """Taking access away works on every path, giving it back revives nothing, and reports agree."""
 
+import contextlib
+import os
 import subprocess
+import sys
 import time
 
 import pytest
 
 from company import Provider, becomes, code_of, running_company, unique, web_identity
-from daemon import BIN
+from daemon import BIN, ROOT
 from waiting import wait_until
+
+sys.path.insert(0, os.path.join(ROOT, "python"))
+
+import gfs  # noqa: E402
 
 
 @pytest.fixture(scope="module")
@@ -289,3 +296,31 @@ def test_an_outsider_takes_no_prepared_account(site, provider):
     assert site.log_in(provider.token(name, sub="outsider"), unique("outsider")).code == 1
     assert site.log_in(provider.token(name, groups=[provider.staff]), name).code == 0
     assert site.run_as(name, "whoami").text.startswith(f"{name} ")
+
+
+@pytest.mark.parametrize("how", ["user disable", "exclusion", "leave", "provider"])
+def test_an_open_file_takes_no_more_writes(site, provider, how):
+    person = Person(site, provider)
+    path = private_file(site, f":{provider.staff}", "660")
+
+    def version():
+        return site.json("stat", path)["chunks"][0]["version"]
+
+    with gfs.connect(credential=site.path(person.name)) as fs:
+        file = fs.open(path, "r+b", buffering=0)
+
+        def keeps_lease(data):
+            before = version()
+            file.pwrite(data, 0)
+            file.sync()
+            site.sign_in(person.first)
+            site.ok("user", "add", unique("harmless"))
+            return version() == before
+
+        wait_until(lambda: keeps_lease(b"good"), "harmless changes leave the lease alone")
+        before = version()
+        take_away(site, provider, person, how)
+        wait_until(lambda: version() > before, "the lease has ended", 10)
+        with contextlib.suppress(OSError), file:
+            file.pwrite(b"late", 0)
+    assert site.ok("cat", path).out == b"good"

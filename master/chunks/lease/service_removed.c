@@ -8,7 +8,8 @@
  * The same goes for files that have become protected by a retention or a legal hold.
  *
  * Files whose permissions changed: the new version invalidates the chunk's tokens, so every writer
- * has to ask again.
+ * has to ask again. A change of an account that takes access away counts as one of the root's
+ * permissions, because a lease does not record its writers.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@
 #include "lease.h"
 #include "lease_module.h"
 #include "master/fs/retention/retention_module.h"
+#include "master/objects/accounts/accounts_module.h"
 #include "service_removed.h"
 
 #define REMOVED_LOOK        2000u /* leases in one tick */
@@ -153,6 +155,10 @@ static void look_again(struct service *service, struct service_removed *removed)
         memmove(removed->changed, removed->changed + removed->covered,
                 removed->changed_count * sizeof(removed->changed[0]));
         removed->covered = 0;
+    }
+    if (removed->losses != module_accounts(service)->loss_count && !service_rights_full(service)) {
+        removed->losses = module_accounts(service)->loss_count;
+        removed->changed[removed->changed_count++] = NS_ROOT_INODE;
     }
     if (removed->again || removed->seen != removals || removed->changed_count > 0) {
         removed->again = false;

@@ -10,6 +10,7 @@
 
 struct service_removed {
     uint64_t seen;     /* removals, when the leases were collected */
+    uint64_t losses;   /* the loss_count of the accounts, likewise */
     uint64_t *handles; /* of the leases that are looked through */
     size_t count, next;
     uint32_t settling;

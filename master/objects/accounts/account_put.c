@@ -1,4 +1,4 @@
-/* What follows from the change of a record: a person's sign-ins may end. Layer 5. */
+/* What follows from the change of a record: sign-ins and write leases may end. Layer 5. */
 #include <assert.h>
 #include <string.h>
 
@@ -32,11 +32,41 @@ static void end_sign_ins(const struct accounts *accounts, const Gfs__Account *ol
     }
 }
 
+static bool has_all(const uint32_t *gids, size_t count, const uint32_t *wanted, size_t wanted_count)
+{
+    for (size_t i = 0; i < wanted_count; i++) {
+        if (!account_has_gid(gids, count, wanted[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_cost_permissions(const Gfs__Account *old, const Gfs__Account *account)
+{
+    if (account->id[0] == ACCOUNT_PROVIDER) {
+        return account->ended_ms > old->ended_ms;
+    }
+    if (account->id[0] == ACCOUNT_GROUP) {
+        return account->is_removed > old->is_removed;
+    }
+    const Gfs__AccountClaims *was = old->claims, *is = account->claims;
+    if (was != NULL && (is == NULL || is->is_excluded > was->is_excluded ||
+                        !has_all(is->gids, is->n_gids, was->gids, was->n_gids))) {
+        return true;
+    }
+    return account->is_disabled > old->is_disabled ||
+           !has_all(old->left, old->n_left, account->left, account->n_left) ||
+           !has_all(account->joined, account->n_joined, old->joined, old->n_joined);
+}
+
 enum gfs_err accounts_put(struct accounts *accounts, const Gfs__Account *account,
                           struct changes *changes)
 {
     assert(account_is_whole(account));
     const Gfs__Account *old = accounts_stored(accounts, account->id);
+    static const Gfs__Account none = GFS__ACCOUNT__INIT;
+    accounts->loss_count += may_cost_permissions(old != NULL ? old : &none, account);
     Gfs__Account changed = *account;
     uint8_t salt[GFS_UUID_BYTES];
     if (old != NULL && old->claims != NULL) {

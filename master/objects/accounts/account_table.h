@@ -24,6 +24,7 @@ struct accounts {
     Gfs__Account **sorted[ACCOUNT_ORDERS];
     size_t count, capacity;
     uint64_t change_count;   /* of changes that a standby needs */
+    uint64_t loss_count;     /* of changes that may have cost a user a file permission */
     size_t tag_policy_count; /* policies that depend on the tags of objects */
 };
 
