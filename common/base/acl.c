@@ -162,14 +162,16 @@ static void fold(struct acl *acl, uint32_t *inout_mode)
     *inout_mode = (*inout_mode & ~0777u) | owner << 6 | group << 3 | other;
 }
 
+/* The owning group does not get back what the mask has taken. */
 static void remove_all(struct acl *acl, unsigned part)
 {
     struct acl was = *acl;
-    unsigned rights;
+    unsigned rights, mask = ACL_RIGHTS;
+    find(&was, ACL_MASK, &mask);
     drop_part(acl, part);
     for (unsigned i = 0; part == 0 && i < 3; i++) {
         if (find(&was, base_kinds[i], &rights)) {
-            set(acl, base_kinds[i], 0, rights);
+            set(acl, base_kinds[i], 0, base_kinds[i] == ACL_GROUP ? rights & mask : rights);
         }
     }
 }

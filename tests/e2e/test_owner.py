@@ -82,3 +82,13 @@ def test_a_snapshot_and_a_copy_have_an_owner(cluster):
     assert attributes(cluster, "/copy")[1:] == (os.geteuid(), os.getegid())
     assert "/nowhere" in cluster.fails("chown", "5", "/nowhere", "/copy").err
     assert attributes(cluster, "/copy")[1] == 5
+
+
+def test_removing_an_acl_widens_nothing(cluster):
+    cluster.ok("touch", "/f")
+    for before, masked, after in ("660", "600", "0600"), ("660", "640", "0640"), ("640", "660", "0640"):
+        cluster.ok("chmod", before, "/f")
+        cluster.ok("setfacl", "u:7:rw", "/f")
+        cluster.ok("chmod", masked, "/f")
+        cluster.ok("setfacl", "none", "/f")
+        assert attributes(cluster, "/f")[0] == after
