@@ -15,6 +15,7 @@ MODES = [
     (0o644, "600"), (0o644, "u+x"), (0o644, "+x"), (0o755, "go="), (0o755, "a-w,u+w"),
     (0o640, "a+rX"), (0o740, "a+rX"), (0o666, "u=rwX,go=rX"), (0o777, "o=t"), (0o755, "ug+s"),
     (0o777, "u-x+s"), (0o600, "g+w-w+r"), (0o1777, "=r"), (0o777, "u=s,g=x"),
+    (0o755, "go-rwX"), (0o644, "a-X"), (0o750, "o+rX,g-X"),
 ]
 
 
@@ -92,3 +93,13 @@ def test_removing_an_acl_widens_nothing(cluster):
         cluster.ok("chmod", masked, "/f")
         cluster.ok("setfacl", "none", "/f")
         assert attributes(cluster, "/f")[0] == after
+
+
+def test_the_mask_and_others_have_no_name(cluster):
+    cluster.ok("touch", "/f")
+    cluster.ok("setfacl", "u:7:rw,m:r,o:-", "/f")
+    for entry in "o:nobody:r", "m:nobody:rw", "m:nobody":
+        assert cluster.ctl("setfacl", entry, "/f").code == 2
+    assert attributes(cluster, "/f")[0] == "0640"
+    cluster.ok("setfacl", "m:", "/f")
+    assert attributes(cluster, "/f")[0] == "0660"

@@ -45,7 +45,7 @@ static bool parse_rights(const char *text, uint32_t *ret_rights)
     return *text != '\0';
 }
 
-/* [default:]KIND:[NAME][:RIGHTS], or [default:]none. */
+/* [default:]KIND:[NAME][:RIGHTS], or [default:]none. A kind without names may have one colon. */
 static enum ctl_exit parse_entry(const struct ctl *ctl, char *text, struct gfs_acl_entry *ret_entry)
 {
     struct gfs_acl_entry entry = {.rights = GFS_ACL_REMOVE};
@@ -67,6 +67,14 @@ static enum ctl_exit parse_entry(const struct ctl *ctl, char *text, struct gfs_a
     char *name = end + 1, *rights = strchr(name, ':');
     if (rights)
         *rights++ = '\0';
+    if (*name && kinds[kind].named == kinds[kind].kind) {
+        if (rights) {
+            return ctl_usage(ctl, "the entry %s takes no name; write it as %c::%s",
+                             kinds[kind].name, *kinds[kind].name, rights);
+        }
+        rights = name;
+        name += strlen(name);
+    }
     if (rights && !parse_rights(rights, &entry.rights))
         return ctl_usage(ctl, "invalid permissions '%s'; write them as rwx or 5", rights);
     entry.kind = *name ? kinds[kind].named : kinds[kind].kind;

@@ -70,6 +70,9 @@ static bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mod
         while (*at && strchr("+-=", *at)) {
             char sign = *at++;
             uint32_t bits = parse_what(&at, who);
+            if (sign == '-') { /* where X does not apply, there is no execute bit to remove */
+                bits = (bits | bits / GFS_MODE_X(1)) & 07777;
+            }
             uint32_t gone = sign != '=' ? bits : said ? said | bits : 07777;
             keep &= ~gone;
             mode = (mode & ~(gone | GFS_MODE_X(gone))) | (sign == '-' ? 0 : bits);
