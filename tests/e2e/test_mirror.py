@@ -158,7 +158,8 @@ def test_a_link_is_copied_never_followed(cluster, tmp_path):
     assert cluster.json("stat", "/copy/link")["type"] == "link"
     assert cluster.ok("find", "--type", "l", "/").lines == ["/copy/link"]
     assert cluster.ok("ls", "-l", "/copy/link").text.startswith("lrwxrwxrwx ")
-    cluster.ok("chmod", "700", "/copy/link")
+    cluster.ok("chmod", "-R", "700", "/copy")
+    assert cluster.ok("ls", "-l", "/copy/link").text.startswith("lrwx------ ")
     cluster.ok("mirror", "gfs:/copy", back)
     cluster.master.restart()
     os.remove(os.path.join(source, "link"))

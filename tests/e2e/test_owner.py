@@ -103,3 +103,18 @@ def test_the_mask_and_others_have_no_name(cluster):
     assert attributes(cluster, "/f")[0] == "0640"
     cluster.ok("setfacl", "m:", "/f")
     assert attributes(cluster, "/f")[0] == "0660"
+
+
+def test_permissions_change_behind_a_link(cluster):
+    cluster.ok("mkdir", "/d")
+    cluster.ok("touch", "/d/f", "/outside")
+    for target, link in ("d", "/link"), ("/outside", "/d/out"), ("nowhere", "/dangling"):
+        cluster.ok("ln", "-s", target, link)
+    cluster.ok("chmod", "-R", "go=", "/link", "/dangling")
+    assert [attributes(cluster, path)[0] for path in ("/d", "/d/f", "/outside", "/link")] == [
+        "0700", "0600", "0644", "0777"]
+    cluster.ok("setfacl", "u:4321:r", "/link")
+    for path in "/d", "/link":
+        assert "user:4321:r--" in cluster.ok("getfacl", path).lines
+    assert "not its target" in cluster.ok("chown", ":4321", "/link").err
+    assert [attributes(cluster, path)[2] == 4321 for path in ("/link", "/d")] == [True, False]

@@ -131,7 +131,7 @@ static enum ctl_exit facl_set(struct ctl *ctl)
 {
     struct facl_changes changes;
     enum ctl_exit result = parse_changes(ctl, &changes);
-    return result == CTL_OK ? owner_change_each(ctl, change_acl, &changes) : result;
+    return result == CTL_OK ? owner_change_each(ctl, true, change_acl, &changes) : result;
 }
 
 COMMAND("setfacl", "[-R] ENTRY,... PATH...", "change access control lists",
@@ -201,9 +201,14 @@ static enum ctl_exit facl_get(struct ctl *ctl)
         struct gfs_acl_entry *entries;
         struct gfs_attr attr;
         size_t count;
-        enum gfs_err err = gfs_stat(ctl->fs, ctl->args[i], &attr);
+        char *target = owner_follow(ctl, ctl->args[i]);
+        if (target == NULL) {
+            return CTL_FAILED;
+        }
+        enum gfs_err err = gfs_stat(ctl->fs, target, &attr);
         if (err == GFS_OK)
-            err = gfs_get_acl(ctl->fs, ctl->args[i], &entries, &count);
+            err = gfs_get_acl(ctl->fs, target, &entries, &count);
+        free(target);
         if (err != GFS_OK)
             return ctl_fail_gfs(ctl, err, NULL);
         if (ctl->json) {

@@ -8,6 +8,7 @@
 
 #include "accounts.h"
 #include "client/gfsctl/core/core.h"
+#include "client/gfsctl/lookup/lookup.h"
 
 /* ---- permissions ---- */
 
@@ -112,7 +113,22 @@ struct owner_change {
     uint32_t mode, keep, uid, gid;
 };
 
-enum ctl_exit owner_change_each(struct ctl *ctl,
+/* False for a link to nothing in the cluster, which stands for itself. */
+static bool leads_elsewhere(const struct ctl *ctl, const char *path)
+{
+    const struct gfs_call call = {.struct_size = sizeof(call), .flags = GFS_CALL_FOLLOW};
+    struct gfs_inode_attr target = {.struct_size = sizeof(target)};
+    struct gfs_attr attr;
+    return gfs_stat(ctl->fs, path, &attr) == GFS_OK && GFS_IS_LINK(attr.mode) &&
+           gfs_stat_at(ctl->fs, 0, path, &target, &call) != GFS_ERR_NOT_FOUND;
+}
+
+char *owner_follow(const struct ctl *ctl, const char *path)
+{
+    return leads_elsewhere(ctl, path) ? links_follow(ctl, path) : ctl_escape(path, false);
+}
+
+enum ctl_exit owner_change_each(struct ctl *ctl, bool follows,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
                                                      const char *path, uint64_t *ret_changed),
                                 const void *change)
@@ -122,7 +138,13 @@ enum ctl_exit owner_change_each(struct ctl *ctl,
     ctl->go_on = ctl->arg_count > 2 ? CTL_GO_ON_NAMES : NULL;
     for (int i = 1; i < ctl->arg_count && !ctl_is_over(ctl); i++) {
         uint64_t changed = 0;
-        enum gfs_err err = make(ctl, change, ctl->args[i], &changed);
+        char *path = follows ? owner_follow(ctl, ctl->args[i]) : ctl_escape(ctl->args[i], false);
+        if (path == NULL) {
+            result = CTL_FAILED;
+            continue;
+        }
+        enum gfs_err err = make(ctl, change, path, &changed);
+        free(path);
         if (err != GFS_OK) {
             result = ctl_fail_gfs(ctl, err, NULL);
         } else if (ctl->json) {
@@ -150,7 +172,7 @@ static enum ctl_exit owner_chmod(struct ctl *ctl)
     struct owner_change change = {0};
     /* Checked before. */
     (void)owner_parse_mode(ctl->args[0], ctl_umask(), &change.mode, &change.keep);
-    return owner_change_each(ctl, change_mode, &change);
+    return owner_change_each(ctl, true, change_mode, &change);
 }
 
 COMMAND("chmod", "[-R] MODE PATH...", "change permissions",
@@ -230,6 +252,9 @@ static enum gfs_err change_owner(struct ctl *ctl, const void *arg, const char *p
                                  uint64_t *ret_changed)
 {
     const struct owner_change *change = arg;
+    if (leads_elsewhere(ctl, path)) {
+        (void)ctl_fail(ctl, "warning: this changes the symbolic link %s, not its target", path);
+    }
     return gfs_set_owner(ctl->fs, path, change->uid, change->gid,
                          ctl_has(ctl, CTL_OPTION_RECURSIVE), ret_changed);
 }
@@ -238,7 +263,7 @@ static enum ctl_exit owner_chown(struct ctl *ctl)
 {
     struct owner_change change = {0};
     enum ctl_exit result = parse_owner(ctl, &change.uid, &change.gid);
-    return result == CTL_OK ? owner_change_each(ctl, change_owner, &change) : result;
+    return result == CTL_OK ? owner_change_each(ctl, false, change_owner, &change) : result;
 }
 
 COMMAND("chown", "[-R] OWNER[:GROUP]|:GROUP PATH...", "change the owner or group",

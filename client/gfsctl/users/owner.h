@@ -7,8 +7,11 @@
 #define OWNER_MODE_TEXT_BYTES 11
 #define OWNER_NAME_BYTES      33
 
+/* The path whose permissions apply to `path`, since those of a symbolic link have no effect. It is
+ * on the heap, or NULL after printing the error. */
+char *owner_follow(const struct ctl *ctl, const char *path);
 /* Calls `make` for each PATH after the first operand, and prints what was changed. */
-enum ctl_exit owner_change_each(struct ctl *ctl,
+enum ctl_exit owner_change_each(struct ctl *ctl, bool follows,
                                 enum gfs_err (*make)(struct ctl *ctl, const void *change,
                                                      const char *path, uint64_t *ret_changed),
                                 const void *change);
