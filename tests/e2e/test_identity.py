@@ -324,3 +324,18 @@ def test_an_open_file_takes_no_more_writes(site, provider, how):
         with contextlib.suppress(OSError), file:
             file.pwrite(b"late", 0)
     assert site.ok("cat", path).out == b"good"
+
+
+def test_a_new_token_drops_no_deny_unasked(site):
+    group = unique("contractors")
+    bound, gone, free = (site.user("--groups", one)[0] for one in (group, group, unique("other")))
+    site.ok("group", "attach", group, denial := site.add_policy(("Deny", "s3:*", "*")))
+    site.ok("group", "leave", group, gone)
+    site.token(bound)
+    for name in bound, gone, free:
+        site.ok("ca", "revoke", name)
+    assert "give --groups" in site.fails("token", "create", bound).err
+    assert site.json("user", "ls", bound)[0]["policies"] == [denial]
+    for options in [gone], [free], [bound, "--groups", ""]:
+        site.token(*options)
+        assert site.json("user", "ls", options[0])[0]["groups"] == []

@@ -4,6 +4,7 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cluster_names.h"
@@ -21,6 +22,16 @@ bool accounts_find_local(const char *name, struct auth_ids *ret_ids)
     for (int i = 0; i < count && i < (int)AUTH_GIDS_MAX; i++)
         ret_ids->gids[ret_ids->gid_count++] = gids[i];
     return true;
+}
+
+const Gfs__Account *accounts_pick(const Gfs__Accounts *all, const char *name)
+{
+    for (size_t i = 0; i < all->n_accounts; i++) {
+        if (strcmp(all->accounts[i]->id + 1, name) == 0) {
+            return all->accounts[i];
+        }
+    }
+    return NULL;
 }
 
 /* ---- with the roster ----------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 
 #include "client/gfsctl/core/core.h"
+#include "client/lib/admin/admin.h"
 #include "common/auth/auth.h"
 
 /* With a self-renewing credential and no $GFS_NAMES, the roster comes from this run's cluster. */
@@ -22,6 +23,9 @@ enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint3
 /* NULL: it has none. Valid until the next call. */
 const char *accounts_user_name(uint32_t uid);
 const char *accounts_group_name(uint32_t gid);
+
+/* From a result of account_list. NULL: it has no such name. */
+const Gfs__Account *accounts_pick(const Gfs__Accounts *all, const char *name);
 
 /* Applies --uid and --gids, or prints a usage error. */
 enum ctl_exit accounts_take_options(const struct ctl *ctl, struct auth_ids *inout_ids);

@@ -4,8 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "accounts.h"
 #include "client/lib/ca/ca.h"
 #include "cluster_names.h"
+#include "common/iam/iam.h"
 #include "common/masters/masters.h"
 #include "common/process/process.h"
 #include "enrol.h"
@@ -202,6 +204,49 @@ static bool has_name(const Gfs__CaSubject *subject, const char *name)
     return subject != NULL && strcmp(subject->name, name) == 0;
 }
 
+static bool has_denial(const Gfs__Account *group, const Gfs__Accounts *policies)
+{
+    bool denies = false;
+    for (size_t i = 0; !denies && i < group->n_policies; i++) {
+        const Gfs__Account *policy = accounts_pick(policies, group->policies[i]);
+        char *denials = NULL;
+        denies = policy == NULL || iam_copy_denials(policy->document, &denials) != GFS_OK ||
+                 denials != NULL;
+        free(denials);
+    }
+    return denies;
+}
+
+/* Leaving a group with a Deny gives access, so it must not be a side effect of a new token. */
+static enum ctl_exit check_dropped_groups(const struct ctl *ctl, const struct auth_subject *subject)
+{
+    struct auth_subject listed = *subject;
+    enum ctl_exit result = enrol_take_listed_groups(ctl, &listed);
+    if (result != CTL_OK || listed.groups[0] == '\0') {
+        return result;
+    }
+    Gfs__Accounts *users = NULL, *groups = NULL, *policies = NULL;
+    enum gfs_err err = account_list(ctl->fs, ACCOUNT_USER, &users);
+    err = err == GFS_OK ? account_list(ctl->fs, ACCOUNT_GROUP, &groups) : err;
+    err = err == GFS_OK ? account_list(ctl->fs, ACCOUNT_POLICY, &policies) : err;
+    result = err == GFS_ERR_UNSUPPORTED ? CTL_OK : ca_report(ctl, err); /* it has no policies */
+    const Gfs__Account *user = err == GFS_OK ? accounts_pick(users, subject->name) : NULL;
+    for (size_t i = 0; user != NULL && result == CTL_OK && i < user->n_groups; i++) {
+        const char *name = user->groups[i];
+        const Gfs__Account *group = accounts_pick(groups, name);
+        if (auth_is_in_group(&listed, name) && !auth_is_in_group(subject, name) && group != NULL &&
+            has_denial(group, policies)) {
+            result =
+                ctl_fail(ctl, "%s would leave the group %s, and escape its Deny; give --groups",
+                         subject->name, OUT_SAFE(name));
+        }
+    }
+    gfs__accounts__free_unpacked(users, NULL);
+    gfs__accounts__free_unpacked(groups, NULL);
+    gfs__accounts__free_unpacked(policies, NULL);
+    return result;
+}
+
 /* Takes the groups of the user's valid tokens and unrevoked credentials. A user who has never had
  * either here has come from a backup or a primary, and keeps the groups from there. */
 static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *subject)
@@ -237,7 +282,8 @@ static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *
                         "the credentials and tokens of %s have different groups; give --groups",
                         subject->name);
     }
-    if (!is_known && enrol_take_listed_groups(ctl, subject) != CTL_OK) {
+    if ((is_known ? check_dropped_groups(ctl, subject) : enrol_take_listed_groups(ctl, subject)) !=
+        CTL_OK) {
         return CTL_FAILED;
     }
     if (subject->groups[0] != '\0') {
