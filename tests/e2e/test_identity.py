@@ -1,7 +1,9 @@
 """Taking access away works on every path, giving it back revives nothing, and reports agree."""
 
 import contextlib
+import grp
 import os
+import pwd
 import subprocess
 import sys
 import time
@@ -339,3 +341,29 @@ def test_a_new_token_drops_no_deny_unasked(site):
     for options in [gone], [free], [bound, "--groups", ""]:
         site.token(*options)
         assert site.json("user", "ls", options[0])[0]["groups"] == []
+
+
+def test_a_local_account_keeps_its_ids(site):
+    local = next((one for one in pwd.getpwall() if 1000 <= min(one.pw_uid, one.pw_gid) < 65534),
+                 None)
+    if local is None:
+        pytest.skip("this machine has only system accounts")
+    group = grp.getgrgid(local.pw_gid).gr_name
+    path = private_file(site, f":{group}", "640")
+    site.ok("setfacl", f"u:{local.pw_name}:r", path)
+    member, _ = site.user("--gids", f"{unique('3000')},{local.pw_gid}")
+    assert site.run_as(member, "cat", path).code == 0
+    site.ok("user", "add", local.pw_name)
+    site.ok("group", "add", group)
+    site.ok("setfacl", f"u:{local.pw_name}", path)
+    site.ok("group", "leave", group, member)
+    assert site.json("user", "ls", local.pw_name)[0]["uid"] == local.pw_uid
+    assert len(site.json("getfacl", path)[0]["entries"]) == 3
+    assert site.run_as(member, "cat", path).code == 1
+
+
+def test_a_hidden_system_account_is_shown_by_its_number(site):
+    path = private_file(site, "daemon:daemon", "600")
+    for kind in "user", "group":
+        assert "warning" in site.ok(kind, "add", "daemon").err
+    assert site.ok("getfacl", path).lines[1:3] == ["# owner: 1", "# group: 1"]

@@ -52,7 +52,11 @@ static enum ctl_exit add_account(const struct ctl *ctl, int kind)
     if (kind == ACCOUNT_USER && ways > (ctl_has(ctl, CTL_OPTION_OF_PROVIDER) ? 1 : 0)) {
         return ctl_usage(ctl, "give --provider, with either --subject or --claim");
     }
-    return teams_change(ctl, kind);
+    /* A provider's person is not the local account of the same name. */
+    bool is_person = kind == ACCOUNT_USER && ctl_has(ctl, CTL_OPTION_OF_PROVIDER);
+    enum roster_kind listed = kind == ACCOUNT_USER ? ROSTER_USER : ROSTER_GROUP;
+    enum ctl_exit result = is_person ? CTL_OK : enrol_adopt_local(ctl, listed, ctl->args[1]);
+    return result == CTL_OK ? teams_change(ctl, kind) : result;
 }
 
 /* ---- listings ---- */

@@ -179,18 +179,25 @@ static const struct roster_entry *find_id(enum roster_kind kind, uint32_t id)
     return roster_by_id(&known->roster, kind, id);
 }
 
+/* NULL: the cluster has given the name to another id. */
+static const char *unless_hidden(enum roster_kind kind, const char *local_name)
+{
+    const struct roster_entry *entry = roster_by_name(&get_known()->roster, kind, local_name);
+    return entry == NULL ? local_name : NULL;
+}
+
 const char *accounts_user_name(uint32_t uid)
 {
     const struct roster_entry *entry = find_id(ROSTER_USER, uid);
     const struct passwd *local = entry ? NULL : getpwuid(uid);
-    return entry ? entry->name : local ? local->pw_name : NULL;
+    return entry ? entry->name : local ? unless_hidden(ROSTER_USER, local->pw_name) : NULL;
 }
 
 const char *accounts_group_name(uint32_t gid)
 {
     const struct roster_entry *entry = find_id(ROSTER_GROUP, gid);
     const struct group *local = entry ? NULL : getgrgid(gid);
-    return entry ? entry->name : local ? local->gr_name : NULL;
+    return entry ? entry->name : local ? unless_hidden(ROSTER_GROUP, local->gr_name) : NULL;
 }
 
 enum ctl_exit accounts_take_options(const struct ctl *ctl, struct auth_ids *inout_ids)

@@ -9,6 +9,8 @@
 #include "client/lib/admin/admin.h"
 #include "common/auth/auth.h"
 
+#define ACCOUNTS_SYSTEM_IDS 1000U /* lower ids are those of system accounts */
+
 /* With a self-renewing credential and no $GFS_NAMES, the roster comes from this run's cluster. */
 void accounts_use_cluster(const struct ctl *ctl);
 

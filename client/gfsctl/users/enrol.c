@@ -333,3 +333,51 @@ enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subje
     roster_release(&enrol.keys);
     return result;
 }
+
+/* ---- the accounts of this machine ---- */
+
+struct local_account {
+    const struct ctl *ctl;
+    struct roster_entry entry;
+    struct roster keys;
+};
+
+static enum ctl_exit add_local(void *arg, struct roster *roster)
+{
+    const struct local_account *local = arg;
+    const struct roster_entry *entry = &local->entry;
+    uint32_t id = entry->ids.uid;
+    if (roster_by_name(roster, entry->kind, entry->name) != NULL ||
+        roster_by_name(&local->keys, entry->kind, entry->name) != NULL) {
+        return CTL_OK;
+    }
+    if (id < ACCOUNTS_SYSTEM_IDS || id == AUTH_ID_NOBODY ||
+        roster_by_id(roster, entry->kind, id) != NULL ||
+        roster_by_id(&local->keys, entry->kind, id) != NULL) {
+        (void)ctl_fail(local->ctl, "warning: in the cluster, %s will not mean this machine's id %u",
+                       entry->name, id);
+    } else {
+        roster_set(roster, entry->kind, entry->name, &entry->ids);
+    }
+    return CTL_OK;
+}
+
+enum ctl_exit enrol_adopt_local(const struct ctl *ctl, enum roster_kind kind, const char *name)
+{
+    struct local_account local = {.ctl = ctl, .entry.kind = kind};
+    const struct group *group = kind == ROSTER_GROUP ? getgrnam(name) : NULL;
+    if (group != NULL) {
+        local.entry.ids = (struct auth_ids){.has_uid = true, .uid = group->gr_gid};
+    } else if (kind == ROSTER_GROUP || !accounts_find_local(name, &local.entry.ids)) {
+        return CTL_OK;
+    }
+    enum ctl_exit result = CTL_OK;
+    /* Otherwise the change that follows is refused, and says why. */
+    if (auth_name_is_valid(name) && strcmp(name, AUTH_GROUP_ADMIN) != 0 &&
+        connect_is_enrolled(ctl) && cluster_names_of_keys(ctl->fs, &local.keys) == GFS_OK) {
+        COPY_TEXT(local.entry.name, name);
+        result = cluster_names_edit(ctl, add_local, &local);
+    }
+    roster_release(&local.keys);
+    return result;
+}

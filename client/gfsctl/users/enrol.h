@@ -4,6 +4,7 @@
 
 #include "client/gfsctl/core/core.h"
 #include "common/auth/auth.h"
+#include "roster.h"
 
 /* Fills in subject->ids, by its name and groups and by --uid and --gids, has `issue` make the
  * credential, and then records the names. */
@@ -16,5 +17,8 @@ enum ctl_exit enrol_in_cluster(const struct ctl *ctl, struct auth_subject *subje
 enum ctl_exit enrol_take_listed_groups(const struct ctl *ctl, struct auth_subject *subject);
 /* Says that a restriction stays in this cluster, if that has a standby. */
 void enrol_warn_of_primary(const struct ctl *ctl);
+/* Gives a new name the ids that it has on this machine, since files and ACLs may have them. It only
+ * warns if they are another name's, or a system account's, for which gateways may not act. */
+enum ctl_exit enrol_adopt_local(const struct ctl *ctl, enum roster_kind kind, const char *name);
 
 #endif
