@@ -367,3 +367,14 @@ def test_a_hidden_system_account_is_shown_by_its_number(site):
     for kind in "user", "group":
         assert "warning" in site.ok(kind, "add", "daemon").err
     assert site.ok("getfacl", path).lines[1:3] == ["# owner: 1", "# group: 1"]
+
+
+def test_a_person_does_not_get_the_files_of_a_system_account(site, provider):
+    uid = unique("3000")
+    site.sign_in(provider.token("bin", uid=uid, groups=[provider.staff]))
+    path = private_file(site, "0", "600")
+    for command in f"chown bin {path}", f"setfacl u:bin:r {path}", "s3 key add bin":
+        assert uid in site.ctl(*command.split()).err
+    assert "bin" not in readers(site, path)
+    site.ok("chown", uid, path)
+    assert "bin" in readers(site, path)

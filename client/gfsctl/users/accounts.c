@@ -140,6 +140,19 @@ bool accounts_has_user(const char *name)
     return roster_by_name(&get_known()->roster, ROSTER_USER, name) || getpwnam(name);
 }
 
+/* Only an administrator can find out, once the command has connected. */
+static bool is_person(const struct ctl *ctl, const char *name)
+{
+    Gfs__Accounts *users = NULL;
+    if (ctl->fs == NULL || account_list(ctl->fs, ACCOUNT_USER, &users) != GFS_OK) {
+        return false;
+    }
+    const Gfs__Account *user = accounts_pick(users, name);
+    bool signs_in = user != NULL && user->claims != NULL;
+    gfs__accounts__free_unpacked(users, NULL);
+    return signs_in;
+}
+
 /* With a roster that cannot be read, an account of this machine might be taken for another user. */
 enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids)
 {
@@ -147,6 +160,16 @@ enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct
     if (known->wrong[0])
         return ctl_usage(ctl, "names of users: %s", known->wrong);
     const struct roster_entry *entry = roster_by_name(&known->roster, ROSTER_USER, name);
+    const struct passwd *local = entry ? getpwnam(name) : NULL;
+    uint32_t local_uid = local ? local->pw_uid : AUTH_ID_NOBODY;
+    /* People may choose their names at the provider. */
+    if (entry && local_uid < ACCOUNTS_SYSTEM_IDS && local_uid != entry->ids.uid &&
+        is_person(ctl, name)) {
+        return ctl_usage(ctl,
+                         "'%s' is both a system account (uid %u) and a person who signs in (uid "
+                         "%u); give the uid",
+                         name, local_uid, entry->ids.uid);
+    }
     if (entry)
         *ret_ids = entry->ids;
     return entry || accounts_find_local(name, ret_ids) || find_by_key(name, ret_ids)
