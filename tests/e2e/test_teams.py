@@ -164,3 +164,9 @@ def test_an_older_archive_does_not_undo_changes(site, tmp_path):
     site.ok("user", "disable", user)
     site.ok("mirror", "--archive", "--force", tmp_path / "archive", "gfs:/")
     assert "disabled" in site.ok("user", "ls", user).text
+
+
+def test_only_private_groups_are_left_out_of_the_list(site):
+    user, _ = site.user("--groups", group := unique("group"))
+    site.ok("user", "add", group)
+    assert {one["name"] for one in site.json("group", "ls")} & {user, group} == {group}

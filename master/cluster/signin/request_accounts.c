@@ -173,8 +173,9 @@ static Gfs__Account *describe(struct op *op, const struct signin_step *step, con
     if (stored == NULL) {
         shown.id = (char *)id;
         shown.number = ((const Gfs__CaName *)ca_find(step->ca.ca, CA_NAMES, id))->id;
+        const Gfs__CaName *user = ca_find(step->ca.ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, id + 1));
         shown.is_removed = signin_is_reserved(id + 1) || strstr(id, "gs3-") == id ||
-                           ca_find(step->ca.ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, id + 1)) != NULL;
+                           (user != NULL && user->n_gids > 0 && user->gids[0] == shown.number);
     }
     return shown.is_removed ? NULL : service_signin_show(op, &shown);
 }
