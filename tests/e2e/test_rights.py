@@ -400,3 +400,7 @@ def test_a_closed_directory_tells_no_figures(authority, make_cluster):
     with urllib.request.urlopen(f"http://{http}/api/readdir?path=/") as answer:
         assert [(entry["attr"]["entry_count"], int(entry["attr"]["below_bytes"]))
                 for entry in json.load(answer)["entries"]] == [(0, 0), (0, 0), (1, 77)]
+
+
+def test_a_missing_file_can_only_be_created(bob, eve):
+    assert (bob.may("/home/bob/missing"), eve.may("/home/bob/missing")) == ({"write"}, set())

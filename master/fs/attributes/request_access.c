@@ -112,6 +112,10 @@ static enum gfs_err apply(struct op *op, struct request *request)
         if (problem != NULL && !msg->for_report) {
             rights[i]->why = (char *)problem;
         } else if (ns_access(op->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
+            if (path->at.err != GFS_OK && modes[i].mode != NS_ACCESS_WRITE) {
+                rights[i]->why = (char *)"it does not exist";
+                continue;
+            }
             rights[i]->is_allowed = true;
             rights[i]->why = msg->for_report
                                  ? (char *)ns_deciding_permission(op->ns, &user, target->inode)
