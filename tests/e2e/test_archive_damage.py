@@ -5,6 +5,7 @@ import stat
 import subprocess
 from pathlib import Path
 
+from archives import Route
 from test_archive import DATA, local, route, sites  # noqa: F401
 from waiting import SLOW, wait_until
 
@@ -78,3 +79,14 @@ def test_a_target_that_cannot_be_listed_is_not_taken_for_empty(local):  # noqa: 
     assert own.read_bytes() == b"the only copy"
     assert done.returncode == 1 and b"Input/output error" in done.stderr, done
     assert os.listdir(local.local) == ["f"]
+
+
+def test_a_renamed_file_does_not_adopt_decayed_data(sites, folder):  # noqa: F811
+    encrypted = Route(sites, folder, False, True)
+    encrypted.a.fs.write(f"{encrypted.top}/old", b"good" * 10)
+    encrypted.a.ok(*encrypted.command)
+    stored, = encrypted.local.glob(".gfs-archive/data/??/*")
+    stored.write_bytes(bytes(stored.stat().st_size))
+    encrypted.a.fs.rename(f"{encrypted.top}/old", f"{encrypted.top}/new")
+    encrypted.copy("--delete")
+    encrypted.check()

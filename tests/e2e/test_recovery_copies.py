@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from archives import gfs
 from pairs import WAIT_S, Pair, two_sides
 from test_backup import GFS_MASTER, backup_file
 from test_rebuild import REBUILD, wait_told
@@ -308,3 +309,20 @@ def test_no_copy_of_a_standby_shows_half_a_round(sides):
     for args in copies:
         b.ok(*args)
     assert os.listdir("archive/") and b.ok("ls", "/clone/d").lines == ["z"]
+
+
+def test_a_kept_file_survives_a_new_name_with_the_same_size_and_time(sides):
+    a, _ = sides
+    daily = ["mirror", "--archive", "--delete", "gfs:/", "archive"]
+    a.ok("mkdir", "/d")
+    put(a, log="monday")
+    a.ok(*daily)
+    a.ok("mv", "/d/log", "/d/rotated")
+    lose = remember(a, "restore")
+    with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/rotated", "r+b") as file:
+        file.write(b"fri")
+    lose()
+    assert "log: kept" in a.ctl(*daily).err
+    assert local_files("archive/d") == dict(log="monday", rotated="friday")
+    a.ok("mirror", "--archive", "archive/d", "gfs:/restored")
+    assert a.get_bytes("/restored/log") == b"monday"

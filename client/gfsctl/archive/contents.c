@@ -75,19 +75,39 @@ static bool fetch(struct run *run, const struct run_pair *pair, const struct dat
     return is_done;
 }
 
-/* `st` is that of the content; NULL: there is none. */
+static bool is_listed(const struct run_pair *pair)
+{
+    return entry_is_file(pair->target) &&
+           entry_compare_bytes(pair->target->content_id, pair->source->content_id) == 0;
+}
+
+/* All names of the file arrive at the same id. */
+static enum tally_outcome store_under_next_id(struct run *run, const struct run_pair *pair)
+{
+    char text[ENTRY_ID_TEXT_BYTES];
+    entry_id_text(pair->source->content_id.data, text);
+    entry_make_id(text, pair->source->content_id.data);
+    return contents_store(run, pair);
+}
+
+/* Existing data may have decayed. After a recovery it may also be an earlier state of the file,
+ * which a name that the archive keeps still needs. */
 static enum tally_outcome store(struct run *run, const struct run_pair *pair, const char *content,
-                                const struct stat *st)
+                                bool exists)
 {
     Gfs__ArchiveEntry *file = pair->source;
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
     bool is_done = tree_open_file(&run->source, pair->from, file, &from);
-    bool has_it = is_done && st != NULL &&
-                  data_open_local(&to, run->ctl, run->target.seal, content, O_RDONLY);
-    /* With one link it is from this or an interrupted run. Older data may have decayed. */
-    if (has_it && (run->compares_all || st->st_nlink > 1)) {
+    bool has_it =
+        is_done && exists && data_open_local(&to, run->ctl, run->target.seal, content, O_RDONLY);
+    if (has_it) {
         data_set_extents(&to, from.extents, from.bound_count);
         has_it = delta_is_equal(&from, &to, file->chunk_size);
+    }
+    if (is_done && exists && !has_it && !run->deletes && !is_listed(pair)) {
+        data_close(&from);
+        data_close(&to);
+        return store_under_next_id(run, pair);
     }
     if (is_done && !has_it && !run->is_dry) {
         data_close(&to);
@@ -115,17 +135,15 @@ enum tally_outcome contents_store(struct run *run, const struct run_pair *pair)
     bool exists = stat(content, &st) == 0 &&
                   (uint64_t)st.st_size == data_stored_bytes(run->target.seal, file->size);
     enum tally_outcome outcome = TALLY_UNCHANGED;
-    bool is_listed =
-        entry_is_file(old) && entry_compare_bytes(old->content_id, file->content_id) == 0;
-    if (exists && !run->compares_all && is_listed) {
+    if (exists && !run->compares_all && is_listed(pair)) {
         file->fingerprint = entry_bytes(old->fingerprint.data, old->fingerprint.len);
         set_extents(file, old->extents, old->n_extents);
     } else {
-        outcome = store(run, pair, content, exists ? &st : NULL);
+        outcome = store(run, pair, content, exists);
     }
     free(content);
     /* The name is new, even if the archive had the bytes under another. */
-    return outcome == TALLY_UNCHANGED && !is_listed ? TALLY_COPIED : outcome;
+    return outcome == TALLY_UNCHANGED && !is_listed(pair) ? TALLY_COPIED : outcome;
 }
 
 static int compare_ids(const void *a, const void *b)

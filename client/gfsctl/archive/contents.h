@@ -11,7 +11,8 @@ struct contents_id {
     uint8_t bytes[ENTRY_ID_BYTES];
 };
 
-/* Any thread. Stores the source file, and gives its entry the extents and the fingerprint. */
+/* Any thread. Stores the source file, and gives its entry the extents and the fingerprint, and
+ * another content id if its own is taken by other bytes. */
 enum tally_outcome contents_store(struct run *run, const struct run_pair *pair);
 /* Deletes all others, and the partial files. Sorts `used`. */
 void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count);
