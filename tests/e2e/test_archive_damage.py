@@ -90,3 +90,18 @@ def test_a_renamed_file_does_not_adopt_decayed_data(sites, folder):  # noqa: F81
     encrypted.a.fs.rename(f"{encrypted.top}/old", f"{encrypted.top}/new")
     encrypted.copy("--delete")
     encrypted.check()
+
+
+def test_a_file_that_is_too_large_for_the_disk_stops_no_other(local):  # noqa: F811
+    a, top = local.a, local.top
+    a.fs.write(f"{top}/dense", DATA)
+    a.fs.write(f"{top}/sparse", b"")
+    a.ok("truncate", "1T", f"{top}/sparse")
+    a.fs.write(f"{top}/tiny", b"data")
+    limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 2048; exec "$@"', "sh"]
+    done = subprocess.run([*limited, *a.ctl_argv(*local.command)], capture_output=True, text=True,
+                          timeout=60 * SLOW)
+    assert done.returncode == 1, done
+    assert all(f"{top}/{name}: not copied" in done.stderr for name in ("dense", "sparse")), done
+    local.restore()
+    assert local.b.fs.listdir(top) == ["tiny"]

@@ -66,6 +66,10 @@ static bool fetch(struct run *run, const struct run_pair *pair, const struct dat
               data_open_local(ret_data, run->ctl, run->target.seal, partial, O_RDWR | O_CREAT) &&
               delta_copy(run, from, ret_data, pair) &&
               (rename(partial, content) == 0 || data_give_up(run->ctl, content));
+    if (!is_done && !ctl_is_over(run->ctl)) {
+        (void)unlink(partial);
+        (void)ctl_fail(run->ctl, "%s: not copied", pair->from);
+    }
     if (is_done && run->target.seal == NULL) { /* only for people who look */
         const struct timespec mtime = {.tv_sec = pair->source->attrs->mtime_ms / 1000};
         (void)futimens(ret_data->fd, (struct timespec[]){mtime, mtime});

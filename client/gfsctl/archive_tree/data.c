@@ -290,6 +290,16 @@ static bool leaves_reserve(int fd)
     return true;
 }
 
+/* A file that exceeds the limit of the file system leaves space for the others. */
+static bool fail_write(const struct data *data)
+{
+    if (errno != EFBIG) {
+        return data_give_up(data->ctl, data->path);
+    }
+    (void)ctl_fail(data->ctl, "%s: %s", data->path, strerror(errno));
+    return false;
+}
+
 bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes)
 {
     if (data->file != NULL) {
@@ -301,7 +311,7 @@ bool data_write(const struct data *data, uint64_t offset, const void *bytes, siz
     bool is_written = data->seal != NULL
                           ? blocks_write(data->seal, data->fd, offset, bytes, len_bytes)
                           : write_all(data->fd, offset, bytes, len_bytes);
-    return is_written || data_give_up(data->ctl, data->path);
+    return is_written || fail_write(data);
 }
 
 bool data_resize(struct data *data, uint64_t size_bytes)
@@ -312,7 +322,7 @@ bool data_resize(struct data *data, uint64_t size_bytes)
         return data_check(data->ctl, gfs_ftruncate(data->file, size_bytes));
     }
     return ftruncate(data->fd, (off_t)data_stored_bytes(data->seal, size_bytes)) == 0 ||
-           data_give_up(data->ctl, data->path);
+           fail_write(data);
 }
 
 bool data_clear(struct data *data, uint64_t offset, uint64_t end)

@@ -42,7 +42,8 @@ bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerpr
 /* Local writes then fail with ENOSPC once less is free. Call it before a run. */
 void data_keep_free(uint64_t bytes);
 
-/* A local failure of these gives the whole run up. A write begins a block, and stays in it. */
+/* A local failure of these gives the whole run up, unless the file is too large. A write begins a
+ * block, and stays in it. */
 bool data_write(const struct data *data, uint64_t offset, const void *bytes, size_t len_bytes);
 bool data_resize(struct data *data, uint64_t size_bytes);
 /* Makes the range a hole. Where a local file cannot have one, it is cut off there. */
