@@ -1,11 +1,15 @@
 """An archive stays usable when it is damaged or copied, and only a real one counts as a backup."""
 
 import os
+import shutil
 import stat
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from archives import Route
+from cluster import MIB
 from test_archive import DATA, local, route, sites  # noqa: F401
 from waiting import SLOW, wait_until
 
@@ -105,3 +109,33 @@ def test_a_file_that_is_too_large_for_the_disk_stops_no_other(local):  # noqa: F
     assert all(f"{top}/{name}: not copied" in done.stderr for name in ("dense", "sparse")), done
     local.restore()
     assert local.b.fs.listdir(top) == ["tiny"]
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("count", [1, 12])
+def test_a_run_that_filled_the_disk_does_not_block_the_next(sites, small_disk, count):  # noqa: F811
+    full = Route(sites, small_disk("4m"), False)
+    a, top = full.a, full.top
+    a.fs.write(f"{top}/kept", b"small")
+    a.ok(*full.command)
+    a.fs.mkdir(f"{top}/large")
+    for number in range(count):
+        a.fs.write(f"{top}/large/{number}", DATA[:len(DATA) // count])
+    assert "No space left" in a.fails(*full.command).err
+    a.fs.remove_tree(f"{top}/large")
+    a.ok("rm", f"{top}/kept")
+    a.fs.write(f"{top}/new", DATA[:2 * MIB])
+    a.ok(*full.command)
+    full.restore()
+    assert sorted(full.b.fs.listdir(top)) == ["kept", "new"]
+
+
+@pytest.mark.root
+def test_the_previous_version_of_a_file_leaves_the_reserve_free(make_cluster, small_disk):
+    cluster, disk = make_cluster(servers=1), small_disk("50m")
+    backup = ["backup", "--archive", os.path.join(disk, "site")]
+    cluster.put_bytes(DATA * 5, "/large", "--goal", "1")
+    cluster.ok(*backup)
+    cluster.ok("touch", "/large")
+    assert "stays free" in cluster.ctl(*backup).err
+    assert shutil.disk_usage(disk).free > 5 * MIB

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "delta.h"
@@ -30,10 +31,13 @@ static void clone_file(const char *base, const char *partial)
 {
     int from = open(base, O_RDONLY | O_CLOEXEC);
     int to = from >= 0 ? open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
-    for (off_t at = 0; to >= 0 && !interrupt_pending();) {
-        at = lseek(from, at, SEEK_DATA);
-        off_t end = at >= 0 ? lseek(from, at, SEEK_HOLE) : -1;
-        if (end < 0 || copy_file_range(from, &at, to, &(off_t){at}, (size_t)(end - at), 0) <= 0) {
+    for (off_t at = 0, end = 0; to >= 0 && !interrupt_pending() && data_has_space(to);) {
+        if (at == end) {
+            at = lseek(from, at, SEEK_DATA);
+            end = at >= 0 ? lseek(from, at, SEEK_HOLE) : -1;
+        }
+        size_t len_bytes = MIN((size_t)(end - at), DATA_PIECE_BYTES);
+        if (end < 0 || copy_file_range(from, &at, to, &(off_t){at}, len_bytes, 0) <= 0) {
             break;
         }
     }
@@ -186,7 +190,7 @@ void contents_sweep(const struct tree *archive, struct contents_id *used, size_t
     for (unsigned i = 0; i <= UINT8_MAX; i++) {
         sweep_dir(ctl_format("%s/" TREE_DATA_DIR "/%02x", archive->store, i), used, count);
     }
-    sweep_dir(ctl_join(archive->store, PARTIAL_DIR), NULL, 0);
+    sweep_dir(ctl_join(archive->store, PARTIAL_DIR), used, count);
 }
 
 void contents_drop(const struct tree *archive, struct contents_id *used, size_t count,

@@ -14,7 +14,7 @@ struct contents_id {
 /* Any thread. Stores the source file, and gives its entry the extents and the fingerprint, and
  * another content id if its own is taken by other bytes. */
 enum tally_outcome contents_store(struct run *run, const struct run_pair *pair);
-/* Deletes all others, and the partial files. Sorts `used`. */
+/* Deletes all others. The id of a partial file is made from its source's path. Sorts `used`. */
 void contents_sweep(const struct tree *archive, struct contents_id *used, size_t count);
 /* The same, but it looks only at those in `dropped`. */
 void contents_drop(const struct tree *archive, struct contents_id *used, size_t count,

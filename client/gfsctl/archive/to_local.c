@@ -72,6 +72,30 @@ static void sweep(struct backup *backup, const Gfs__ArchiveEntry *top)
     }
 }
 
+/* A tree_visit_fn. */
+static void note_needed(void *arg, const char *path, const Gfs__ArchiveEntry *entry)
+{
+    struct backup *backup = arg;
+    struct contents_id partial = {0};
+    if (entry_is_file(entry)) {
+        add_id(&backup->used, &backup->used_count, entry);
+        entry_make_id(path, partial.bytes);
+        MEMORY_APPEND(backup->used, backup->used_count, partial);
+    }
+}
+
+/* A failed run may have filled the disk with files that the source no longer has. */
+static void sweep_leftovers(struct run *run)
+{
+    struct backup needed = {.run = run};
+    if (!run->is_dry && manifest_is_unfinished(run->target.store) &&
+        tree_walk(&run->source, note_needed, &needed) &&
+        tree_walk(&run->target, note_needed, &needed)) {
+        contents_sweep(&run->target, needed.used, needed.used_count);
+    }
+    free(needed.used);
+}
+
 /* ---- the walk ---- */
 
 /* A file that fails keeps its previous version. */
@@ -274,6 +298,7 @@ static bool begin_manifest(struct backup *backup)
 {
     struct run *run = backup->run;
     const struct tree *target = &run->target;
+    sweep_leftovers(run);
     if (run->incremental.name != NULL && !run->compares_all) {
         backup->base = incremental_base(&run->incremental, &run->source, target);
     }

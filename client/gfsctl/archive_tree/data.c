@@ -274,15 +274,21 @@ void data_keep_free(uint64_t bytes)
     reserve_bytes = bytes;
 }
 
-static bool leaves_reserve(int fd)
+bool data_has_space(int fd)
 {
     struct statvfs disk;
+    return reserve_bytes == 0 || fstatvfs(fd, &disk) != 0 ||
+           disk.f_bavail * disk.f_frsize >= reserve_bytes;
+}
+
+static bool leaves_reserve(int fd)
+{
     unsigned left = atomic_load(&unchecked_writes);
     if (reserve_bytes == 0 ||
         (left > 0 && atomic_compare_exchange_strong(&unchecked_writes, &left, left - 1))) {
         return true;
     }
-    if (fstatvfs(fd, &disk) == 0 && disk.f_bavail * disk.f_frsize < reserve_bytes) {
+    if (!data_has_space(fd)) {
         errno = ENOSPC;
         return false;
     }

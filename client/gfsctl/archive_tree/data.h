@@ -41,6 +41,8 @@ bool data_fingerprint(const struct data *data, ProtobufCBinaryData *ret_fingerpr
 
 /* Local writes then fail with ENOSPC once less is free. Call it before a run. */
 void data_keep_free(uint64_t bytes);
+/* Whether that much is free on the file system of `fd`. */
+bool data_has_space(int fd);
 
 /* A local failure of these gives the whole run up, unless the file is too large. A write begins a
  * block, and stays in it. */

@@ -196,6 +196,14 @@ static bool append(struct manifest *manifest, const void *data, size_t len_bytes
            fail(manifest);
 }
 
+bool manifest_is_unfinished(const char *dir)
+{
+    char *path = ctl_join(dir, MANIFEST_NAME NEW_SUFFIX);
+    bool exists = access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
 static FILE *create_anew(const char *path)
 {
     (void)unlink(path); /* a copy of the archive may share it */

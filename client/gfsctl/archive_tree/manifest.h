@@ -32,6 +32,8 @@ Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl
                                 const char *dir);
 Gfs__ArchiveListing *manifest_list(const struct manifest *manifest, const Gfs__ArchiveEntry *dir);
 
+/* Whether a run has begun the next manifest in `dir`, and has not committed it. */
+bool manifest_is_unfinished(const char *dir);
 /* Begins the next manifest, under a temporary name. */
 bool manifest_create(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
                      const char *dir);

@@ -515,6 +515,29 @@ bool tree_has_files(struct tree *tree)
     return has_files(tree, tree->path, tree->top);
 }
 
+static bool walk(struct tree *tree, const char *path, const Gfs__ArchiveEntry *entry,
+                 tree_visit_fn *visit, void *arg)
+{
+    visit(arg, path, entry);
+    if (!entry_is_dir(entry)) {
+        return true;
+    }
+    Gfs__ArchiveListing *listing = tree_list(tree, path, entry);
+    bool is_done = listing != NULL;
+    for (size_t i = 0; listing != NULL && i < listing->n_entries && !ctl_is_over(tree->ctl); i++) {
+        char *below = entry_path(path, listing->entries[i]);
+        is_done &= walk(tree, below, listing->entries[i], visit, arg);
+        free(below);
+    }
+    entry_free(listing);
+    return is_done && !ctl_is_over(tree->ctl);
+}
+
+bool tree_walk(struct tree *tree, tree_visit_fn *visit, void *arg)
+{
+    return tree->top == NULL || walk(tree, tree->path, tree->top, visit, arg);
+}
+
 bool tree_open_file(const struct tree *tree, const char *path, const Gfs__ArchiveEntry *file,
                     struct data *ret_data)
 {

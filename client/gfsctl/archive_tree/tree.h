@@ -78,6 +78,9 @@ char *tree_find_xattr(const struct tree *tree, const char *name);
 bool tree_has_entries(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);
 /* Whether it has anything but directories; true also after a failure. */
 bool tree_has_files(struct tree *tree);
+typedef void tree_visit_fn(void *arg, const char *path, const Gfs__ArchiveEntry *entry);
+/* Visits the top and all below it. False: some directory could not be listed. */
+bool tree_walk(struct tree *tree, tree_visit_fn *visit, void *arg);
 /* A local file is first checked against its fingerprint. Call data_close after a failure too. */
 bool tree_open_file(const struct tree *tree, const char *path, const Gfs__ArchiveEntry *file,
                     struct data *ret_data);
