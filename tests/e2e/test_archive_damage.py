@@ -139,3 +139,29 @@ def test_the_previous_version_of_a_file_leaves_the_reserve_free(make_cluster, sm
     cluster.ok("touch", "/large")
     assert "stays free" in cluster.ctl(*backup).err
     assert shutil.disk_usage(disk).free > 5 * MIB
+
+
+def test_a_repeated_restore_keeps_what_users_have_changed_since(local):  # noqa: F811
+    a, b, top = local.a, local.b, local.top
+    for name in ("closed", "damaged", "edited"):
+        a.fs.write(f"{top}/{name}", b"old")
+    a.ok("chmod", "644", f"{top}/closed")
+    a.ok(*local.command)
+    intact = f"{local.local}-intact"
+    subprocess.run(["cp", "-a", local.local, intact], check=True)
+    damaged = Path(local.local, "damaged")
+    damaged.chmod(0o600)
+    damaged.write_bytes(b"bad")
+    assert "was damaged" in b.fails("mirror", "-a", local.local, f"gfs:{top}").err
+    b.fs.write(f"{top}/edited", b"new work")
+    b.fs.write(f"{top}/added", b"new work")
+    b.ok("chmod", "600", f"{top}/closed")
+    for options in ([], ["--delete"]):
+        done = b.ctl("mirror", "-a", *options, intact, f"gfs:{top}")
+        assert done.code == 1 and "edited: kept" in done.err, done
+        assert b.fs.read(f"{top}/edited") == b.fs.read(f"{top}/added") == b"new work"
+        assert b.fs.read(f"{top}/damaged") == b"old"
+        assert options or b.fs.lstat(f"{top}/closed").st_mode & 0o777 == 0o600
+    local.local = intact
+    local.restore("--delete")
+    local.check()

@@ -53,9 +53,8 @@ void permissions_keep(struct run *run, const struct run_pair *pair)
     bool is_same_type = entry_is_dir(pair->source)
                             ? entry_is_dir(pair->target)
                             : entry_is_file(pair->source) && entry_is_file(pair->target);
-    if (!run->is_restore || run->update != NULL || run->deletes ||
-        !ctl_has(run->ctl, CTL_OPTION_OVERWRITE) || !is_same_type || !may_widen(pair) ||
-        !has_something_to_hide(run, pair)) {
+    if (!run_restores_in_place(run) || run->update != NULL || run->deletes || !is_same_type ||
+        !may_widen(pair) || !has_something_to_hide(run, pair)) {
         return;
     }
     keep_all(pair);

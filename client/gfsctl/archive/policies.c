@@ -109,8 +109,8 @@ void policies_keep_safety(const struct run *run, const struct run_pair *dir)
         /* A backup keeps snapshots on a schedule of its own. */
         (void)keep(dir, run->round != NULL ? GFS_PAIR_OWN_POLICIES : BIT(NUMBER_SNAPSHOTS));
     }
-    /* Without --force the target is empty, and has only a new cluster's defaults. */
-    if (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE) && entry_is_dir(dir->target) &&
+    /* Any other target is empty, and has only a new cluster's defaults. */
+    if (run_restores_in_place(run) && entry_is_dir(dir->target) &&
         keep(dir, safer_in_target(dir))) {
         (void)ctl_fail(run->ctl,
                        "warning: %s keeps its present goal, racks, code, label, trash or "

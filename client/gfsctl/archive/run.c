@@ -79,6 +79,11 @@ void run_keep_target_attrs(const struct run_pair *pair)
     entry_free(copy);
 }
 
+bool run_restores_in_place(const struct run *run)
+{
+    return run->resumes_restore || (run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE));
+}
+
 bool run_check_target(struct run *run, const char *had_origin)
 {
     const char *from = run->source.path, *to = run->target.path;

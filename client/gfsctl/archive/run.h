@@ -22,6 +22,7 @@ struct run {
     char *origin;                   /* identifies the source */
     char *passphrase;               /* NULL: none was given */
     bool is_restore;                /* the source is itself a backup */
+    bool resumes_restore;           /* without --force, into a target that may be in use */
     bool updates_standby;           /* the target is already a backup of it, in a cluster */
     bool has_marks;                 /* and all its files were copied with marks */
     Gfs__ArchiveAccounts *accounts; /* NULL: the source has none */
@@ -83,6 +84,8 @@ struct run_pair run_top(const struct run *run);
 /* Gives the source the target's attributes and policies, so that those stay. */
 void run_keep_target_attrs(const struct run_pair *pair);
 
+/* Whether it restores into a tree that users may have changed. */
+bool run_restores_in_place(const struct run *run);
 /* Refuses a target with files that is not a copy of the source. had_origin: what it is one of. */
 bool run_check_target(struct run *run, const char *had_origin);
 /* Refuses to replace a directory by a file, or the reverse, without --delete. */

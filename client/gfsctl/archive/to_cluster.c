@@ -242,6 +242,21 @@ static void visit_deferred(struct walk *walk)
 
 /* ---- the beginning and the end ---- */
 
+/* A restore that has failed for one file may be repeated long after users have returned. */
+static bool keep_newer(struct run *run, const struct run_pair *dir, struct run_pair *pair)
+{
+    const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
+    bool is_at_stake =
+        target != NULL && (source != NULL ? !entry_looks_same(source, target) : run->deletes);
+    if (!is_at_stake || target->attrs->mtime_ms <= run->as_of_ms) {
+        return true;
+    }
+    (void)ctl_fail(run->ctl, "%s: kept, because it is newer than the backup; --force discards it",
+                   pair->to);
+    run_count(run, TALLY_FAILED, pair->to);
+    return false;
+}
+
 static bool check_target(struct run *run)
 {
     struct tree *source = &run->source, *target = &run->target;
@@ -264,6 +279,11 @@ static bool check_target(struct run *run)
     bool may_change = run_check_target(run, had_origin);
     run->updates_standby = !run->is_restore && strcmp(had_origin, run->origin) == 0;
     run->has_marks = run->updates_standby && entry_xattr(target->top, MARKS_XATTR).len > 0;
+    run->resumes_restore = run->is_restore && strcmp(had_origin, run->origin) == 0 &&
+                           !ctl_has(run->ctl, CTL_OPTION_OVERWRITE);
+    if (run->resumes_restore && run->as_of_ms != 0) {
+        run->filter = keep_newer;
+    }
     free(had_origin);
     if (may_change) {
         recovery_check_target(run);
