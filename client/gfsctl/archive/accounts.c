@@ -1,5 +1,6 @@
 #include "accounts.h"
 
+#include <search.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -111,7 +112,8 @@ static bool is_new_name(const struct run *run, const Gfs__CaStatus *had, const G
     if (same != NULL) { /* its groups carry policies */
         return run->round != NULL && is_whole(run) && !entry_equal(same, name);
     }
-    if (!is_whole(run) && run->accounts->teams == NULL && name->id >= ACCOUNT_NUMBER_FIRST) {
+    bool has_teams = run->accounts != NULL && (is_whole(run) || run->accounts->teams != NULL);
+    if (!has_teams && name->id >= ACCOUNT_NUMBER_FIRST) {
         return false;
     }
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
@@ -135,18 +137,22 @@ static bool check_id(const struct run *run, const Gfs__CaStatus *had, const Gfs_
     if (run->round != NULL && find_name(had, name) != NULL) {
         return true; /* somebody has chosen the id since */
     }
+    bool is_accepted = run->is_restore && ctl_has(run->ctl, CTL_OPTION_OVERWRITE);
+    const char *remedy = is_accepted ? "check the owners"
+                         : run->round == NULL
+                             ? "add --force to accept that"
+                             : "give one of them another, or pair again with --force";
     for (size_t i = 0; *name->name != '\0' && i < had->n_names; i++) {
         const Gfs__CaName *other = had->names[i];
         if (*other->name == *name->name && other->id == name->id &&
             strcmp(other->name, name->name) != 0 && !is_machine_admin(other)) {
             (void)ctl_fail(run->ctl,
-                           "%s of the standby would get the files of %s, because both have the id "
+                           "%s%s of the %s would get the files of %s, because both have the id "
                            "%u; %s",
-                           other->name + 1, name->name + 1, name->id,
-                           run->round == NULL
-                               ? "add --force to accept that"
-                               : "give one of them another, or pair again with --force");
-            return false;
+                           is_accepted ? "warning: " : "", other->name + 1,
+                           run->is_restore ? "target" : "standby", name->name + 1, name->id,
+                           remedy);
+            return is_accepted;
         }
     }
     return true;
@@ -200,6 +206,62 @@ static bool store_names(const struct run *run, const Gfs__CaStatus *wanted,
         }
     }
     return true;
+}
+
+/* ---- the owners of restored files ---- */
+
+/* A tree_visit_fn. The keys are a name's kind and its id. */
+static void note_owners(void *ids, const char *path, const Gfs__ArchiveEntry *entry)
+{
+    (void)seen_before(ids, (uint32_t[]){'u', entry->attrs->uid}, sizeof(uint32_t[2]));
+    (void)seen_before(ids, (uint32_t[]){'g', entry->attrs->gid}, sizeof(uint32_t[2]));
+}
+
+/* The names that own a file or an S3 key of the source, and their groups. The list borrows them
+ * from `all`. */
+static Gfs__CaStatus find_owners(struct run *run, const Gfs__CaStatus *all,
+                                 const Gfs__AccessKeysReply *keys)
+{
+    Gfs__CaStatus owners = GFS__CA_STATUS__INIT;
+    void *ids = NULL;
+    (void)tree_walk(&run->source, note_owners, &ids); /* what it misses is not restored */
+    for (size_t i = 0; keys != NULL && i < keys->n_keys; i++) {
+        (void)seen_before(&ids, (uint32_t[]){'u', keys->keys[i]->uid}, sizeof(uint32_t[2]));
+    }
+    for (size_t i = all->n_names; i-- > 0;) { /* users come before groups in this direction */
+        Gfs__CaName *name = all->names[i];
+        const uint32_t key[] = {(uint32_t)*name->name, name->id};
+        if (seen_find(ids, key, sizeof key) == NULL) {
+            continue;
+        }
+        MEMORY_APPEND(owners.names, owners.n_names, name);
+        for (size_t j = 0; j < name->n_gids; j++) {
+            (void)seen_before(&ids, (uint32_t[]){'g', name->gids[j]}, sizeof key);
+        }
+    }
+    tdestroy(ids, free);
+    return owners;
+}
+
+bool accounts_claim_owners(struct run *run, const Gfs__AccessKeysReply *keys)
+{
+    const Gfs__ArchiveHead *head = run->source.head;
+    const Gfs__ArchiveAccounts *all = head != NULL ? head->accounts : run->accounts;
+    if (!run->is_restore || all == NULL || all->roster == NULL ||
+        strstr(run->origin, run->target.cluster) != NULL) {
+        return true;
+    }
+    Gfs__ArchiveAccounts *had = fetch(run->target.ctl, false);
+    bool is_done = had != NULL;
+    if (is_done && had->roster != NULL) {
+        const Gfs__CaStatus owners = find_owners(run, all->roster, keys);
+        bool copies_all = run->accounts != NULL && is_whole(run);
+        is_done = check_ids(run, &owners, had->roster) &&
+                  (run->is_dry || copies_all || store_names(run, &owners, had->roster));
+        free(owners.names);
+    }
+    entry_free(had);
+    return is_done;
 }
 
 /* ---- groups, named policies, providers and people ---- */
@@ -283,7 +345,7 @@ bool accounts_store(struct run *run)
     }
     if (run->round == NULL && !is_whole(run)) {
         if (wanted->roster != NULL || wanted->n_limits > 0) {
-            (void)ctl_fail(run->ctl, "warning: user names and rate limits are copied only to /");
+            (void)ctl_fail(run->ctl, "warning: accounts and rate limits are copied only to /");
         }
         return true;
     }

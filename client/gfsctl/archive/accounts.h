@@ -10,7 +10,11 @@
 
 /* Sets run->accounts, if the run copies any. */
 bool accounts_load(struct run *run, bool with_teams);
-/* Into the target's cluster, before its S3 keys. Sets run->conflicts. */
+/* Before a restore into another cluster. Without --force, refuses an owner of a file or key whose
+ * id belongs to somebody else there. If the run copies no accounts, it reserves those ids. keys:
+ * may be NULL. */
+bool accounts_claim_owners(struct run *run, const Gfs__AccessKeysReply *keys);
+/* Into the target's cluster, before its files and S3 keys. Sets run->conflicts. */
 bool accounts_store(struct run *run);
 /* After its S3 keys. removes: also lifts the other rate limits. */
 bool accounts_store_limits(const struct run *run, bool removes);

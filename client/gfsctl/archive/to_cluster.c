@@ -337,7 +337,7 @@ static bool begin(struct walk *walk)
     enum gfs_err err =
         target->top == NULL ? gfs_mkdir(target->ctl->fs, target->path, S_IRWXU, false) : GFS_OK;
     return ctl_report_with(target->ctl, err, GFS_ERR_NOT_FOUND, CTL_HINT_NO_DIR) == CTL_OK &&
-           staging_open(&walk->staging, run) && set_top(run, false);
+           staging_open(&walk->staging, run) && set_top(run, false) && accounts_store(run);
 }
 
 static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
@@ -348,7 +348,7 @@ static bool finish(struct walk *walk, const Gfs__AccessKeysReply *keys)
         (void)ctl_fail(run->ctl, "--delete was skipped from the first failure on");
     }
     bool removes = run->updates_standby && run->deletes && !has_failed;
-    return accounts_store(run) && (keys == NULL || keys_store(run, keys, removes)) &&
+    return (keys == NULL || keys_store(run, keys, removes)) &&
            accounts_store_limits(run, removes) && (has_failed || staging_remove(&walk->staging)) &&
            set_top(run, true);
 }
@@ -360,7 +360,7 @@ bool to_cluster_run(struct run *run)
     Gfs__AccessKeysReply *keys = NULL;
     run->update = ctl_has(run->ctl, CTL_OPTION_UPDATE) ? &update : NULL;
     bool is_done = check_target(run) && cipher_check_cluster(run) && keys_load(run, &keys) &&
-                   (run->is_dry || begin(&walk)) &&
+                   accounts_claim_owners(run, keys) && (run->is_dry || begin(&walk)) &&
                    tally_begin(&run->tally, run->ctl, run->source.path, place_run_job, run);
     if (is_done) {
         struct run_pair top = run->update != NULL ? update.top : run_top(run);
