@@ -49,6 +49,7 @@ static struct stat to_stat(const struct mount *mount, const struct gfs_inode_att
 static struct fuse_entry_param to_entry(const struct mount *mount, const struct vfs_entry *entry)
 {
     return (struct fuse_entry_param){.ino = mount_swap_root(mount, entry->attr.inode),
+                                     .generation = entry->generation,
                                      .attr = to_stat(mount, &entry->attr),
                                      .attr_timeout = entry->attr_s,
                                      .entry_timeout = entry->name_s};

@@ -118,3 +118,24 @@ def test_the_metrics_count_operations_and_bytes(cluster, make_mount, folder):  #
                                f"gfs://{cluster.master.addr}", folder],
                               capture_output=True, text=True, timeout=150)
     assert (done.returncode, done.stderr.count("\n")) == (1, 1) and "in use" in done.stderr
+
+
+@pytest.mark.parametrize("option", ["rw", "writeback", "lookupcache=none"])
+def test_a_directory_returns_while_it_is_held(cluster, make_mount, option):  # noqa: F811
+    mounted = make_mount(cluster, "-o", option)
+    for name in ("removed", "replaced"):
+        os.makedirs(mounted / f"t/{name}")
+        write(mounted / f"t/{name}/f", b"old")
+    cluster.ok("snapshots", "create", "/t", "s")
+    held = [os.open(mounted / f"t/{name}", os.O_PATH) for name in ("removed", "replaced")]
+    try:
+        subprocess.run(["sh", "-ec", "rm -r removed replaced/f; mkdir new; mv -T new replaced"],
+                       cwd=mounted / "t", check=True)
+        cluster.ok("snapshots", "rollback", "/t", "s")
+        for name in ("removed", "replaced"):
+            wait_until(lambda: os.path.exists(mounted / f"t/{name}/f"), f"{name} is back")
+            write(mounted / f"t/{name}/g", b"new")
+            assert sorted(os.listdir(mounted / f"t/{name}")) == ["f", "g"]
+    finally:
+        for fd in held:
+            os.close(fd)

@@ -268,6 +268,20 @@ void node_defer(struct node_table *table, struct node *node, const struct node_d
     node_mark_unsynced(table, changes->handle, NULL);
 }
 
+void nodes_dir_removed(struct node_table *table, uint64_t inode)
+{
+    struct node *node = node_find(table, inode);
+    if (node != NULL && node_is_dir(node)) {
+        node->generation++;
+    }
+}
+
+uint32_t nodes_generation(struct node_table *table, uint64_t inode)
+{
+    const struct node *node = node_find(table, inode);
+    return node != NULL ? node->generation : 0;
+}
+
 void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups)
 {
     struct node *node = node_find(table, inode);

@@ -338,7 +338,8 @@ struct node {
     struct node_handle *handles;
     struct node_handle *creator;
     uint64_t created_ms;
-    uint32_t maker; /* the thread that made this directory; 0: unknown */
+    uint32_t generation; /* see nodes_dir_removed */
+    uint32_t maker;      /* the thread that made this directory; 0: unknown */
     uint32_t mappable_count;
     uint32_t writes, truncations; /* running */
     uint64_t write_end, written_at;

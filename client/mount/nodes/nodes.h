@@ -54,6 +54,10 @@ void *nodes_restore_pin(struct node_table *table, uint32_t thread, void *pin);
 struct node *node_ref(struct node_table *table, uint64_t inode);
 void node_unref(struct node_table *table, struct node *node);
 void node_forget(struct node_table *table, uint64_t inode, uint64_t lookups);
+/* The kernel takes its inode of a removed directory for empty as long as it has that inode. If the
+ * directory returns, a new generation makes the kernel replace it. Other inodes are ignored. */
+void nodes_dir_removed(struct node_table *table, uint64_t inode);
+uint32_t nodes_generation(struct node_table *table, uint64_t inode);
 /* An invalidation from the master, or the like for a change whose result the kernel never got.
  * change: the inode's counter afterwards; 0: not known. */
 void nodes_invalidate(struct node_table *table, const struct gfs_invalidation *what,

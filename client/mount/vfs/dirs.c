@@ -109,6 +109,7 @@ static enum gfs_err fill(struct op *op)
                        !node_delays_reply(nodes, &at->entry.attr);
         if (at->is_entry) {
             at->entry.attr_s = node_give_attr(nodes, &op->task, &at->entry.attr, 1);
+            at->entry.generation = nodes_generation(nodes, at->entry.attr.inode);
             at->entry.name_s =
                 node_give_name(nodes, &op->task, op->task.node, name, &at->entry.attr);
         }

@@ -336,6 +336,10 @@ static enum gfs_err remove_name(struct op *op)
 
 void op_removed(struct op *op)
 {
+    if (op->err == GFS_OK && !op->req->is_abandoned && op->req->type == VFS_RMDIR) {
+        const struct node *known = node_named(op->vfs->nodes, op->task.node, op->req->name);
+        nodes_dir_removed(op->vfs->nodes, known != NULL ? known->inode : op->extras.named[0]);
+    }
     if (op->err == GFS_OK && !op->req->is_abandoned) {
         node_name_removed(op->vfs->nodes, op->task.node, op->req->name);
     }
@@ -370,6 +374,9 @@ void op_moved(struct op *op)
     if (op->err != GFS_OK || req->is_abandoned) {
         op_complete(op);
         return;
+    }
+    if (!(req->flags & GFS_RENAME_EXCHANGE) && named[1] != named[0]) {
+        nodes_dir_removed(nodes, named[1]);
     }
     node_name_moved(nodes, op->task.node, req->name, op->node2, req->name2,
                     (req->flags & GFS_RENAME_EXCHANGE) != 0);

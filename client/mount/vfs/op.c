@@ -175,6 +175,7 @@ bool op_give_entry(struct op *op, struct node *dir, const char *name)
     }
     entry->attr = op->attr;
     entry->attr_s = node_give_attr(op->vfs->nodes, &op->task, &entry->attr, 1);
+    entry->generation = nodes_generation(op->vfs->nodes, entry->attr.inode);
     if (name != NULL) {
         entry->name_s = node_give_name(op->vfs->nodes, &op->task, dir, name, &entry->attr);
     }

@@ -25,6 +25,7 @@ struct vfs_entry {
     struct gfs_inode_attr attr; /* inode 0: the name is missing */
     uint32_t attr_s;
     uint32_t name_s;
+    uint32_t generation;
 };
 
 struct vfs_dirent {
