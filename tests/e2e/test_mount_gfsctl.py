@@ -139,3 +139,11 @@ def test_a_directory_returns_while_it_is_held(cluster, make_mount, option):  # n
     finally:
         for fd in held:
             os.close(fd)
+
+
+def test_an_archive_on_its_own_mount_is_no_backup(cluster, mount, make_cluster):  # noqa: F811
+    other = make_cluster()
+    for source, name in ((cluster, "own"), (other, "other")):
+        source.put_bytes(b"data", "/f")
+        source.ok("mirror", "--archive", "gfs:/", mount / name)
+        assert bool(source.ctl("--json", "status").json()["backups"]) == (source is other)

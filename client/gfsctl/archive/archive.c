@@ -6,6 +6,7 @@
 #include "accounts.h"
 #include "cipher.h"
 #include "client/lib/admin/admin.h"
+#include "common/mounts/mounts.h"
 #include "keys.h"
 #include "staging.h"
 
@@ -70,6 +71,27 @@ bool archive_contains(const char *path)
     return is_inside;
 }
 
+/* A local target may be on a mount. It is the source's own if that cluster has the same inode. */
+static bool is_in_source_cluster(const struct run *run)
+{
+    if (run->target.store == NULL) {
+        return strcmp(run->source.cluster, run->target.cluster) == 0;
+    }
+    struct mounts_entry mount;
+    struct gfs_attr attr;
+    struct stat st;
+    char *local = tree_resolve(run->target.store), *path = NULL;
+    if (local != NULL && mounts_find(local, &mount)) {
+        path = ctl_join(paths_split(mount.url).path, paths_inside(local, mount.point));
+        paths_squeeze(path);
+    }
+    bool is_inside = path != NULL && stat(local, &st) == 0 &&
+                     gfs_stat(run->ctl->fs, path, &attr) == GFS_OK && attr.inode == st.st_ino;
+    free(path);
+    free(local);
+    return is_inside;
+}
+
 /* The source may be a master without chunkservers, so this takes no snapshot. */
 static enum ctl_exit fetch_keys(struct run *run)
 {
@@ -108,8 +130,7 @@ enum ctl_exit archive_run(struct archive_operand source, struct archive_operand 
     }
     bool has_all = run.tally.counts[TALLY_FAILED] == 0;
     /* A copy within the cluster would be lost with it. */
-    if (is_done && !run.is_dry && !source.is_local &&
-        strcmp(run.source.cluster, run.target.cluster) != 0) {
+    if (is_done && !run.is_dry && !source.is_local && !is_in_source_cluster(&run)) {
         (void)status_record_backup(ctl->fs,
                                    has_all ? GFS__BACKUP_KIND__BACKUP_ARCHIVE
                                            : GFS__BACKUP_KIND__BACKUP_INCOMPLETE_ARCHIVE,
