@@ -560,3 +560,12 @@ def test_a_rebuilt_cluster_takes_the_keys_from_a_daily_backup(site):  # noqa: F8
     assert kept["access_key"] in listed and removed["access_key"] not in listed and "bob" in listed
     assert first.run("gfsctl user ls; gfsctl test -d /later") == users
     site.check()
+
+
+def test_recover_refuses_the_backup_of_another_cluster(node, make_cluster):
+    make_cluster(servers=0).ok("backup", node.folder)
+    node.run("echo kept | gfsctl put - /file")
+    node.stop()
+    assert "different clusters" in refused(node, "recover --state state --force --backup .")
+    node.begin("gfsctl join --state state").banner()
+    assert node.run("gfsctl cat /file") == "kept\n"

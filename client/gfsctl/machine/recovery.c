@@ -193,6 +193,30 @@ static void skip_empty_disks(struct plan *plan)
     }
 }
 
+/* The restored master would refuse this machine's chunkservers for ever. */
+static enum ctl_exit check_same_cluster(const struct plan *plan, const char *restored)
+{
+    static const uint8_t UNKNOWN[GFS_UUID_BYTES];
+    char detail[AUTH_DETAIL_BYTES];
+    struct daemon_dir master, disk;
+    if (daemon_dir_inspect(&master, restored, "master", detail) != GFS_OK) {
+        return CTL_OK; /* the master says why when it starts */
+    }
+    bool has_other = false;
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        if (plan_inspect_disk(plan, i, &disk) &&
+            memcmp(disk.cluster_id, UNKNOWN, sizeof UNKNOWN) != 0) {
+            if (memcmp(disk.cluster_id, master.cluster_id, sizeof UNKNOWN) == 0) {
+                return CTL_OK;
+            }
+            has_other = true;
+        }
+    }
+    return has_other ? ctl_fail(plan->ctl,
+                                "the backup and this machine's disks belong to different clusters")
+                     : CTL_OK;
+}
+
 /* A backup that cannot be read changes nothing. */
 static enum ctl_exit restore(struct machine *machine, const char *backup)
 {
@@ -200,6 +224,7 @@ static enum ctl_exit restore(struct machine *machine, const char *backup)
     char *restored = ctl_join(plan->layout.home, RESTORED);
     bool is_done = LOCAL_FILES_RUN(plan->ctl, "rm", "-rf", restored) &&
                    daemons_restore(&machine->daemons, backup, restored) == CTL_OK &&
+                   check_same_cluster(plan, restored) == CTL_OK &&
                    daemons_stop_units(plan) == CTL_OK && mark_directory(plan, RESTORED) == CTL_OK &&
                    daemons_set_master_aside(plan) == CTL_OK &&
                    local_files_move(plan->ctl, plan->layout.home, RESTORED, "master") == CTL_OK;
