@@ -3,6 +3,7 @@
 
 #include "master/chunks/coding/coding_module.h"
 #include "master/chunks/lease/lease_module.h"
+#include "master/cluster/servers/servers_module.h"
 #include "master/core/service/core.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
@@ -110,6 +111,20 @@ static struct chunk *find_cut(const struct namespace *ns, const struct inode *in
     return cuts ? chunk_across(ns, inode, msg->length) : NULL;
 }
 
+/* A chunk gets its replicas with its first write, so a later master finds none of a chunk that was
+ * only allocated. That is certain once all servers have reported, and no lease can remain. */
+static bool was_never_written(const struct service *service, const struct request *request,
+                              const struct chunk *chunk)
+{
+    const Gfs__TruncateRequest *msg = request->msg;
+    uint32_t index = (uint32_t)(msg->length / chunk_size_bytes(chunk));
+    return chunk->length_bytes == 0 && chunk->location_count == 0 &&
+           chunk_has_replicas(ns_chunkmap(request->ns), chunk) &&
+           ns_punch_count(request->file.inode, index, 1) == 1 && !service_is_young(service) &&
+           !service_is_somebody_unheard(service) &&
+           !lease_is_live(service_leases(service), chunk->handle);
+}
+
 /* The first try truncated the file, but perhaps not yet its replicas. Data written since stays. */
 static enum gfs_err replay(struct op *op, struct request *request)
 {
@@ -153,7 +168,8 @@ static enum gfs_err check(struct op *op, struct request *request)
         service_snapshot_holds(service, inode)) {
         return GFS_ERR_BUSY;
     }
-    if (!chunk_has_replicas(ns_chunkmap(request->ns), chunk)) {
+    if (!chunk_has_replicas(ns_chunkmap(request->ns), chunk) ||
+        was_never_written(service, request, chunk)) {
         return GFS_OK;
     }
     struct lease_chunk state;
@@ -216,6 +232,15 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const Gfs__TruncateRequest *msg = request->msg;
     struct inode *inode = request->file.inode;
     struct chunk *chunk = find_cut(request->ns, inode, msg);
+    if (chunk != NULL && was_never_written(op->service, request, chunk)) {
+        uint32_t index = (uint32_t)(msg->length / chunk_size_bytes(chunk));
+        enum gfs_err err =
+            ns_punch(request->ns, inode, index, 1, service_wall_ms(), service_changes(op->service));
+        if (err != GFS_OK) {
+            return err;
+        }
+        chunk = NULL;
+    }
     if (chunk != NULL &&
         (chunk->references != 1 || !chunk_has_replicas(ns_chunkmap(request->ns), chunk))) {
         if (op->copied != NULL) {
