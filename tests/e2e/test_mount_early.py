@@ -2,16 +2,19 @@
 # flake8: noqa: F811
 
 import os
+import signal
 
 import pytest
 
+from daemon import freeze
 from data_model import opened
 from mounts import make_mount, write  # noqa: F401
 from test_http import HTTP
 from test_mount_data import handles
-from test_mount_faults import small  # noqa: F401
+from test_mount_faults import make_program, small  # noqa: F401
+from test_mount_restart import FAILS
 from test_mount_writeback import WRITEBACK, new_directory
-from waiting import wait_until
+from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
 
@@ -27,3 +30,24 @@ def test_a_file_whose_first_chunk_was_never_written_can_be_shortened(make_cluste
     cluster.master.restart()
     wait_until(lambda: cluster.ctl("truncate", "3", f"/{name}/f").code == 0, "it is shortened", 15)
     assert cluster.get_bytes(f"/{name}/f") == bytes(3)
+
+
+def test_a_paused_daemon_uses_no_delegation_of_an_expired_session(make_cluster, make_mount,
+                                                                  make_program):
+    cluster = small(make_cluster, *HTTP, session_s=SLOW)
+    holder = make_mount(cluster, *WRITEBACK)
+    programs = [make_program(holder) for _ in range(4)]
+    for _ in range(5):  # a request must overtake the daemon's timer
+        names = [new_directory(cluster, holder) for _ in programs]
+        for program, name in zip(programs, names):
+            program.do(f"{FAILS}; here = os.open('{name}', 0); os.fsync(here); os.listdir(here)")
+        freeze(holder.daemon_pid())
+        try:
+            for program, name in zip(programs, names):
+                cluster.put_bytes(b"new", f"/{name}/new")
+                program.begin("error = fails(lambda: os.close(os.open('new', 0, dir_fd=here)))")
+        finally:
+            os.kill(holder.daemon_pid(), signal.SIGCONT)
+        for program in programs:
+            program.wait()
+            program.do("assert error is None, error")

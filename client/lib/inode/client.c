@@ -262,6 +262,15 @@ uint64_t inode_listing_grant(struct gfs *fs)
     return grant;
 }
 
+bool inode_may_have_expired(struct gfs *fs)
+{
+    struct inode_client *client = inode_client_of(fs);
+    pthread_mutex_lock(&client->lock);
+    bool is_late = client->session != NULL && loop_now_ms() >= client->session->lease.until_ms;
+    pthread_mutex_unlock(&client->lock);
+    return is_late;
+}
+
 void inode_return_delegations(struct gfs *fs, uint64_t inode)
 {
     struct inode_client *client = inode_client_of(fs);

@@ -295,6 +295,8 @@ struct inode_extras {
 
 /* 0: the session has no lease for its delegations. */
 uint64_t inode_listing_grant(struct gfs *fs);
+/* Whether the master may have ended the session by now. The watcher learns of that only later. */
+bool inode_may_have_expired(struct gfs *fs);
 
 /* Adds the writes that the file has not committed to attributes of the master, without waiting.
  * False: they are older than its last commit, or it has failed. */

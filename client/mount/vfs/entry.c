@@ -181,7 +181,12 @@ static struct op *begin(struct vfs *vfs, struct vfs_op *req)
 
 void vfs_start(struct vfs *vfs, struct vfs_op *req)
 {
+    /* After a pause of the machine, a request can overtake the session's timer. */
+    bool is_late = vfs->options.writeback && inode_may_have_expired(vfs->fs);
     vfs_lock(vfs);
+    if (is_late && vfs->nodes->log.delegations != NULL) {
+        nodes_return_all(vfs->nodes);
+    }
     vfs->keeps_work = req->data == NULL && vfs->lent_count < vfs->options.lent_threads;
     struct op *op = begin(vfs, req);
     vfs_advance(vfs);
