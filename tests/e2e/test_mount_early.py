@@ -13,6 +13,7 @@ from test_http import HTTP
 from test_mount_data import handles
 from test_mount_faults import make_program, small  # noqa: F401
 from test_mount_restart import FAILS
+from test_mount_users import shell
 from test_mount_writeback import WRITEBACK, new_directory
 from waiting import SLOW, wait_until
 
@@ -51,3 +52,24 @@ def test_a_paused_daemon_uses_no_delegation_of_an_expired_session(make_cluster, 
         for program in programs:
             program.wait()
             program.do("assert error is None, error")
+
+
+@pytest.mark.parametrize("option", ["async_close", "writeback"])
+def test_close_waits_for_a_file_without_a_server_and_others_go_on(make_cluster, make_mount,
+                                                                  make_program, option):
+    cluster = small(make_cluster, *HTTP)
+    cluster.put_bytes(b"old", "/f")
+    mount = make_mount(cluster, "-o", option)
+    writer = make_program(mount)
+    cluster.servers[0].kill()
+    cluster.wait_servers_up(0)
+    try:
+        writer.begin("fd = os.open('f', os.O_WRONLY); os.write(fd, b'new'); os.close(fd); "
+                     "os.mkdir('closed')")
+        assert shell(mount, 0, "sleep 0.5; timeout 20 sh -c 'mkdir d && mv d e && sync . && df .'"
+                     ).returncode == 0
+        assert not cluster.exists("/closed")
+    finally:
+        cluster.servers[0].start()
+    writer.wait()
+    assert cluster.get_bytes("/f") == b"new"

@@ -506,9 +506,8 @@ def test_nor_is_it_removed_where_no_directory_is_delegated(cluster, make_mount, 
 def test_a_file_that_no_server_may_store_is_named_and_then_given_up(cluster, holder):
     cluster.ok("mkdir", "/secret")
     cluster.ok("policy", "set", "--force", "/secret", "label=encrypted")
-    write(holder / "secret/file", b"x")
-    with pytest.raises(OSError, match="Input/output error"):  # it has waited behind the loss
-        os.mkdir(holder / "later")
+    with pytest.raises(OSError, match="No space left"):  # so the program keeps its source
+        write(holder / "secret/file", b"x")
     os.mkdir(holder / "later")
     assert count(holder, "writeback_stalled") == count(holder, "writeback_failed") == 1
     assert "1 not encrypted" in holder.log().partition("writeback_stalled")[2].splitlines()[0]

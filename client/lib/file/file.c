@@ -449,6 +449,12 @@ enum gfs_err file_drain_within(struct gfs_file *file, uint32_t wait_ms)
     return writer != NULL ? writer_drain_within(writer, wait_ms) : GFS_OK;
 }
 
+enum gfs_err file_lease_within(struct gfs_file *file, uint32_t wait_ms)
+{
+    struct writer *writer = file->cache->writer;
+    return writer != NULL ? writer_lease_within(writer, wait_ms) : GFS_OK;
+}
+
 enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us,
                         struct gfs_inode_attr *ret_attr)
 {

@@ -90,6 +90,8 @@ enum gfs_err file_write_within(struct gfs_file *file, uint64_t offset, const voi
                                size_t *ret_taken_bytes) GFS_MUST_CHECK;
 /* WOULD_BLOCK: some writes have not reached the chunkservers in time. A sync reports the rest. */
 enum gfs_err file_drain_within(struct gfs_file *file, uint32_t wait_ms) GFS_MUST_CHECK;
+/* As writer_lease_within. */
+enum gfs_err file_lease_within(struct gfs_file *file, uint32_t wait_ms) GFS_MUST_CHECK;
 /* gfs_sync for a file of a session, as in writer_fsync. */
 enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us,
                         struct gfs_inode_attr *ret_attr) GFS_MUST_CHECK;

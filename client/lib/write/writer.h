@@ -96,6 +96,7 @@ struct writer {
     int64_t written_ns;            /* of the last write; 0: not known */
     struct writer_quota quota;
     int refs;
+    bool awaits_leases; /* a user thread does */
     bool abandoned;
     bool task_posted;
     char detail[256]; /* what went wrong last, for the error text */
@@ -144,6 +145,9 @@ enum gfs_err writer_write_within(struct writer *writer, uint64_t offset, const v
                                  size_t *ret_taken_bytes) GFS_MUST_CHECK;
 /* The first half of writer_sync, which reports its errors. */
 enum gfs_err writer_drain_within(struct writer *writer, uint32_t wait_ms) GFS_MUST_CHECK;
+/* Whether the master has given servers to all unsent bytes. WOULD_BLOCK: it has not answered in
+ * time; with 0, it is not even asked. Another error: it has refused, though a sync may succeed. */
+enum gfs_err writer_lease_within(struct writer *writer, uint32_t wait_ms) GFS_MUST_CHECK;
 /* Waits until all is durable, then COMMIT. */
 enum gfs_err writer_sync(struct writer *writer) GFS_MUST_CHECK;
 /* The same. With data_only, as for fdatasync, the file's times may not be durable until a call
@@ -186,6 +190,8 @@ enum gfs_err writer_fill(struct writer *writer, uint64_t offset, const uint8_t *
 enum gfs_err writer_flush(struct writer *writer) GFS_MUST_CHECK;
 /* Does that, and waits until all that was written as replicas is durable. user_lock held. */
 enum gfs_err writer_drain_replicas(struct writer *writer) GFS_MUST_CHECK;
+/* The work of writer_lease_within. user_lock held. */
+enum gfs_err writer_await_leases(struct writer *writer) GFS_MUST_CHECK;
 /* Call before each piece of a write, user_lock held. Once the writes have reached the end of a
  * chunk, the following chunks are written as direct stripes if the file's policy asks for that. */
 void writer_note_stream(struct writer *writer, uint64_t offset);

@@ -254,3 +254,54 @@ enum gfs_err writer_drain_replicas(struct writer *writer)
     pthread_mutex_unlock(&writer->lock);
     return err;
 }
+
+static bool is_refused(const struct write_chunk *chunk)
+{
+    enum gfs_err err = chunk->last_err;
+    return chunk->tries > 0 && (err == GFS_ERR_NO_SERVERS || err == GFS_ERR_NO_REPLICA ||
+                                err == GFS_ERR_NO_SPACE || err == GFS_ERR_READ_ONLY);
+}
+
+/* As from writer_lease_within. Both locks held. */
+static enum gfs_err check_leases(const struct writer *writer)
+{
+    if (writer->window.err != GFS_OK) {
+        return writer->window.err;
+    }
+    const struct writer_mutation *filling = writer->filling;
+    bool is_filling_leased = filling == NULL;
+    bool is_asking = false;
+    for (const struct write_chunk *at = writer->window.chunks; at != NULL; at = at->next) {
+        if (at->pending > 0 && is_refused(at)) {
+            return at->last_err;
+        }
+        bool is_ready = at->state == WRITE_CHUNK_READY;
+        is_asking |= at->pending > 0 && !is_ready;
+        is_filling_leased |= filling != NULL && at->index == filling->chunk_index && is_ready &&
+                             loop_now_ms() < at->lease.expires_ms;
+    }
+    return is_asking || !is_filling_leased ? GFS_ERR_WOULD_BLOCK : GFS_OK;
+}
+
+enum gfs_err writer_await_leases(struct writer *writer)
+{
+    pthread_mutex_lock(&writer->lock);
+    enum gfs_err err = check_leases(writer);
+    pthread_mutex_unlock(&writer->lock);
+    if (err != GFS_ERR_WOULD_BLOCK || !may_wait(writer)) {
+        return err;
+    }
+    err = writer_flush(writer);
+    if (err != GFS_OK) {
+        writer_keep_error(writer, err);
+    }
+    loop_hurry(writer->fs->loop);
+    pthread_mutex_lock(&writer->lock);
+    writer->awaits_leases = true;
+    do {
+        err = check_leases(writer);
+    } while (err == GFS_ERR_WOULD_BLOCK && await_change(writer) == GFS_OK);
+    writer->awaits_leases = false;
+    pthread_mutex_unlock(&writer->lock);
+    return err;
+}

@@ -480,6 +480,9 @@ static void lease_done(void *arg, const struct rpc_answer *answer)
         write_window_lease_failed(&writer->window, op->chunk, &result, writer_moment(writer));
     }
     free(op);
+    if (writer->awaits_leases) {
+        pthread_cond_broadcast(&writer->changed);
+    }
     writer->pump(writer);
     writer_unlock_unref(writer);
 }

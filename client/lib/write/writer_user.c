@@ -320,6 +320,16 @@ enum gfs_err writer_drain_within(struct writer *writer, uint32_t wait_ms)
     return err == GFS_ERR_WOULD_BLOCK ? err : GFS_OK;
 }
 
+enum gfs_err writer_lease_within(struct writer *writer, uint32_t wait_ms)
+{
+    if (!begin_call(writer, wait_ms)) {
+        return GFS_ERR_WOULD_BLOCK;
+    }
+    enum gfs_err err = writer_await_leases(writer);
+    end_call(writer);
+    return err;
+}
+
 static enum gfs_err drain_and_commit(struct writer *writer, struct writer_commit_args *args)
 {
     pthread_mutex_lock(&writer->user_lock);

@@ -296,6 +296,8 @@ void node_mark_unsynced(struct node_table *table, struct node_handle *handle,
                         struct node_task *task);
 /* The handle has taken the lock of GFS_LOCK_OWNER_APPEND, which the next sync releases. */
 void node_hold_append_lock(struct node_table *table, struct node_handle *handle);
+/* The next sync releases it. The caller must mark the handle as unsynced. */
+void node_hold_close_lock(struct node_handle *handle);
 /* A close has not waited for the next sync. locked: it holds the lock of GFS_LOCK_OWNER_CLOSE. */
 void node_close_early(struct node_table *table, struct node_handle *handle, bool locked);
 /* The kernel need not know the inode. */

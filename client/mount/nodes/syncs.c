@@ -138,14 +138,19 @@ void node_hold_append_lock(struct node_table *table, struct node_handle *handle)
     sync->due_ms = min_u64(sync->due_ms, sync->latest_ms);
 }
 
+void node_hold_close_lock(struct node_handle *handle)
+{
+    assert(handle->node->close_holder == NULL);
+    handle->node->close_holder = handle;
+}
+
 void node_close_early(struct node_table *table, struct node_handle *handle, bool locked)
 {
     struct node *node = handle->node;
     struct node_sync *sync = &node->sync;
     node_mark_unsynced(table, handle, NULL);
     if (locked) {
-        assert(node->close_holder == NULL);
-        node->close_holder = handle;
+        node_hold_close_lock(handle);
     }
     sync->closed_sync = sync->begun + 1;
     if (sync->closed_at == 0) {

@@ -2,7 +2,8 @@
  * The sync of a file, and the operations that wait for it. Layer 6.
  *
  * A close that returns before its sync takes the close lock, for which the master makes the opens
- * of other clients wait. That sync releases it.
+ * of other clients wait. That sync releases it. A close whose data the master finds no servers for
+ * waits for its sync, or the program would rely on that data and the whole mount would wait for it.
  */
 #include <assert.h>
 #include <errno.h>
@@ -303,12 +304,51 @@ static void close_early(struct op *op, bool is_locked)
     flushed(op);
 }
 
+/* A master that is only slow does not hold the close up for long. */
+static enum gfs_err await_leases(struct op *op)
+{
+    enum gfs_err err = file_lease_within(op->handle->file, OP_PATIENCE_MS);
+    return err == GFS_ERR_WOULD_BLOCK ? GFS_OK : err;
+}
+
+static void with_leases(struct op *op, op_step_fn *next)
+{
+    op->err = file_lease_within(op->handle->file, 0);
+    if (op->err == GFS_ERR_WOULD_BLOCK) {
+        op_work(op, await_leases, next);
+    } else {
+        next(op);
+    }
+}
+
+static void close_with_lock(struct op *op)
+{
+    if (op->err != GFS_OK) {
+        node_hold_close_lock(&op->handle->core);
+        flush_now(op);
+    } else {
+        close_early(op, true);
+    }
+}
+
+/* The lock comes first: the master refuses it while a snapshot waits, as for one of the leases. */
 static void close_locked(struct op *op)
 {
     if (op->err != GFS_OK) {
         flush_now(op);
     } else {
-        close_early(op, true);
+        with_leases(op, close_with_lock);
+    }
+}
+
+static void close_logged(struct op *op)
+{
+    if (op->err != GFS_OK) {
+        flush_now(op);
+    } else if (op->task.node->logged.count == 0) { /* the log was sent meanwhile */
+        op_work(op, lock_close, close_locked);
+    } else { /* others must recall its directory to open it */
+        close_early(op, false);
     }
 }
 
@@ -319,8 +359,8 @@ static void flush_early(struct op *op)
         flushed(op);
     } else if (node->logged.count == 0) {
         op_work(op, lock_close, close_locked);
-    } else { /* others must recall its directory to open it */
-        close_early(op, false);
+    } else {
+        with_leases(op, close_logged);
     }
 }
 
