@@ -11,10 +11,11 @@ from data_model import opened
 from mounts import make_mount, write  # noqa: F401
 from test_http import HTTP
 from test_mount_data import handles
+from test_mount_delegations import company  # noqa: F401
 from test_mount_faults import make_program, small  # noqa: F401
 from test_mount_restart import FAILS
 from test_mount_users import shell
-from test_mount_writeback import WRITEBACK, new_directory
+from test_mount_writeback import WRITEBACK, delegate, new_directory, shared_mount
 from waiting import SLOW, wait_until
 
 pytestmark = pytest.mark.fuse
@@ -73,3 +74,32 @@ def test_close_waits_for_a_file_without_a_server_and_others_go_on(make_cluster, 
         cluster.servers[0].start()
     writer.wait()
     assert cluster.get_bytes("/f") == b"new"
+
+
+@pytest.mark.root
+def test_a_user_learns_of_a_loss_that_another_user_was_told_first(company):
+    company.ok("mkdir", "-p", "/top/d")
+    company.ok("chmod", "777", "/top/d")
+    mount = shared_mount(company, "/top")
+
+    def run(script, uid=4000):
+        return shell(mount, uid, script).returncode
+
+    try:
+        delegate(company, "d", run)
+        assert run("sync d; ls d") == 0
+        session = company.json("sessions")[0]["id"]
+        freeze(company.masters[0].pid)
+        assert run("mkdir d/lost") == 0
+        freeze(mount.daemon_pid())
+        try:
+            company.masters[0].kill()
+            company.masters[0].start()
+            company.ok("sessions", "evict", session)
+        finally:
+            os.kill(mount.daemon_pid(), signal.SIGCONT)
+        assert run("sync .", 4001) != 0 and run("sync .", 4001) == 0
+        assert run("sync d") != 0 and run("sync d") == 0
+        assert not company.exists("/top/d/lost")
+    finally:
+        mount.finish()

@@ -333,6 +333,7 @@ static void destroy(struct vfs *vfs)
     }
     vfs_forget_closers(vfs, &vfs->changers);
     vfs_forget_closers(vfs, &vfs->lost_closers);
+    vfs_forget_closers(vfs, &vfs->lost_users);
     nodes_free(vfs->nodes);
     prefetch_free(vfs->prefetch);
     pthread_cond_destroy(&vfs->changed);

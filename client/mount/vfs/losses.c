@@ -2,8 +2,9 @@
  * Reports data and changes that were lost after their calls had returned. Layer 6.
  *
  * The first caller that asks gets the error, since it may act for the writer, as sync(1) does. The
- * writer's own process gets it too, however many others have. With `writeback`, that process must
- * not go on to remove the original of a lost copy, so its next changes fail as well.
+ * writer's own process gets it too, however many others have. With `writeback`, so does the first
+ * caller of the writer's user. And the writer's process must not go on to remove the original of a
+ * lost copy, so its next changes fail as well.
  */
 #include <stdlib.h>
 #include <utlist.h>
@@ -65,6 +66,33 @@ void op_note_changer(const struct op *op)
     vfs->changers->prev->uid = op->req->uid;
 }
 
+static void note_user_loss(struct vfs *vfs, uint32_t uid)
+{
+    struct vfs_closer *user;
+    size_t count;
+    DL_SEARCH_SCALAR(vfs->lost_users, user, uid, uid);
+    if (user != NULL) {
+        return;
+    }
+    add(&vfs->lost_users, &(struct saved_closer){0}, NULL);
+    vfs->lost_users->prev->uid = uid;
+    DL_COUNT(vfs->lost_users, user, count);
+    if (count > LOST_CLOSERS_MAX) {
+        forget(vfs, &vfs->lost_users, vfs->lost_users);
+    }
+}
+
+static bool take_user_loss(const struct op *op)
+{
+    struct vfs_closer *user;
+    DL_SEARCH_SCALAR(op->vfs->lost_users, user, uid, op->req->uid);
+    if (user == NULL) {
+        return false;
+    }
+    forget(op->vfs, &op->vfs->lost_users, user);
+    return true;
+}
+
 void vfs_end_changers(struct vfs *vfs, bool is_lost)
 {
     struct vfs_closer *lost = NULL;
@@ -74,6 +102,7 @@ void vfs_end_changers(struct vfs *vfs, bool is_lost)
             (vfs->nodes->log.has_cancelled && nodes_has_cancelled(vfs->nodes, at->uid))) {
             DL_DELETE(vfs->changers, at);
             DL_APPEND(lost, at);
+            note_user_loss(vfs, at->uid);
         }
     }
     vfs_keep_closers(vfs, &lost);
@@ -140,18 +169,20 @@ bool op_take_own_loss(const struct op *op, uint64_t inode)
 
 bool op_take_lost_changes(const struct op *op)
 {
+    bool has_user_loss = take_user_loss(op);
     for (const struct vfs_closer *at = op->vfs->lost_closers; at != NULL; at = at->next) {
         if (at->has_changes && is_of_caller(op, at)) {
             return op_take_own_loss(op, 0);
         }
     }
-    return false;
+    return has_user_loss;
 }
 
 enum gfs_err op_take_loss(const struct op *op)
 {
     enum gfs_err err = nodes_take_loss(op->vfs->nodes);
-    return op_take_own_loss(op, 0) ? GFS_ERR_IO : err;
+    bool has_user_loss = take_user_loss(op);
+    return op_take_own_loss(op, 0) || has_user_loss ? GFS_ERR_IO : err;
 }
 
 /* ---- the changes that follow a loss ---- */

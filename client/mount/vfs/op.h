@@ -310,6 +310,7 @@ struct vfs {
     struct vfs_handle *unlocking;    /* released, and closing them may unlock; oldest first */
     struct vfs_closer *changers;     /* threads with changes in the log, by their last one */
     struct vfs_closer *lost_closers; /* whose processes have not learned of it; oldest first */
+    struct vfs_closer *lost_users;   /* likewise, for the users of lost changes; only their uid */
     uint64_t last_handle;
     uint64_t busy_count; /* operations, and handles that are not closed */
     uint32_t invalidation_count;
@@ -466,7 +467,7 @@ void op_end_fsync(struct op *op);
 /* The caller has added a change to the log. The second follows each attempt to send that. */
 void op_note_changer(const struct op *op);
 void vfs_end_changers(struct vfs *vfs, bool is_lost);
-/* Once for each process whose changes in the log were lost. */
+/* Once for each process and user whose changes in the log were lost. */
 bool op_take_lost_changes(const struct op *op);
 /* These two empty the list: its sync has succeeded, or failed. */
 void vfs_forget_closers(struct vfs *vfs, struct vfs_closer **list);
