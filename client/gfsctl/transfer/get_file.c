@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "acl.h"
 #include "common/base/base.h"
 #include "part.h"
 
@@ -249,7 +248,8 @@ static enum ctl_exit get_publish(const struct source *source, int fd, const char
     uint32_t mode = plain_mode(source) & ~ctl_umask();
     if (lstat(local, &st) == 0 && S_ISREG(st.st_mode)) {
         old = (struct modes_old){.exists = true, .mode = st.st_mode, .gid = st.st_gid};
-        const struct modes_acl lost = acl_of_local(-1, local), now = acl_of_local(fd, NULL);
+        const struct modes_acl lost = modes_read_local_acl(-1, local),
+                               now = modes_read_local_acl(fd, NULL);
         mode = modes_limit_acl(mode, lost, now);
         free(lost.data);
         free(now.data);

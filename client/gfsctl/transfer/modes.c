@@ -1,10 +1,13 @@
 #include "modes.h"
 
 #include <endian.h>
+#include <linux/limits.h>
 #include <linux/posix_acl.h>
 #include <linux/posix_acl_xattr.h>
+#include <linux/xattr.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 uint32_t modes_limit(uint32_t mode, const struct modes_old *old)
 {
@@ -43,4 +46,28 @@ uint32_t modes_limit_acl(uint32_t mode, struct modes_acl lost, struct modes_acl 
         is_same = is_same && memcmp(&entry, now.data + at, sizeof entry) == 0;
     }
     return is_same ? mode : limited;
+}
+
+struct modes_acl modes_read_local_acl(int fd, const char *path)
+{
+    char *data = ctl_alloc(XATTR_SIZE_MAX);
+    ssize_t len = path != NULL ? lgetxattr(path, XATTR_NAME_POSIX_ACL_ACCESS, data, XATTR_SIZE_MAX)
+                               : fgetxattr(fd, XATTR_NAME_POSIX_ACL_ACCESS, data, XATTR_SIZE_MAX);
+    return (struct modes_acl){data, len > 0 ? (size_t)len : 0};
+}
+
+enum gfs_err modes_read_acl(struct gfs *fs, const char *path, struct gfs_file *file,
+                            struct modes_acl *ret_acl)
+{
+    const struct gfs_call call = {.struct_size = sizeof call, .file = file};
+    struct modes_acl acl = {0};
+    enum gfs_err err =
+        gfs_getxattr_at(fs, path != NULL ? 0 : gfs_file_inode(file), path != NULL ? path : "",
+                        XATTR_NAME_POSIX_ACL_ACCESS, &acl.data, &acl.len_bytes, &call);
+    if (err != GFS_OK && err != GFS_ERR_NO_ATTR && err != GFS_ERR_NOT_FOUND &&
+        err != GFS_ERR_UNSUPPORTED) {
+        return err;
+    }
+    *ret_acl = acl;
+    return GFS_OK;
 }

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "acl.h"
 #include "client/lib/admin/admin.h"
 #include "common/objects/objects.h"
 #include "gfs_limits.h"
@@ -84,9 +83,9 @@ static enum gfs_err limit_by_acls(const struct put_target *target, struct gfs_fi
 {
     struct gfs *fs = target->ctl->fs;
     struct modes_acl old = {0}, now = {0};
-    enum gfs_err err = target->old.exists ? acl_of_cluster(fs, target->path, NULL, &old) : GFS_OK;
+    enum gfs_err err = target->old.exists ? modes_read_acl(fs, target->path, NULL, &old) : GFS_OK;
     if (err == GFS_OK && old.len_bytes + target->source_acl.len_bytes > 0) {
-        err = acl_of_cluster(fs, NULL, file, &now);
+        err = modes_read_acl(fs, NULL, file, &now);
         *mode = modes_limit_acl(modes_limit_acl(*mode, old, now), target->source_acl, now);
     }
     free(old.data);

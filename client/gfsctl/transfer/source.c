@@ -9,7 +9,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "acl.h"
 #include "client/gfsctl/lookup/lookup.h"
 #include "client/gfsctl/tree/tree.h"
 #include "common/base/base.h"
@@ -118,11 +117,11 @@ enum ctl_exit source_read_acl(struct source *source)
         return CTL_OK;
     }
     if (source->file == NULL) {
-        source->acl = acl_of_local(source->fd, NULL);
+        source->acl = modes_read_local_acl(source->fd, NULL);
         return CTL_OK;
     }
     return ctl_report(source->ctl,
-                      acl_of_cluster(source->ctl->fs, source->name, NULL, &source->acl));
+                      modes_read_acl(source->ctl->fs, source->name, NULL, &source->acl));
 }
 
 void source_close(struct source *source)
