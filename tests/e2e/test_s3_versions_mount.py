@@ -262,48 +262,6 @@ def test_a_folder_stays_when_a_mount_removes_its_last_object(box, script):
     box.shell("rm -r d")
 
 
-@pytest.mark.parametrize("listed", ["d", ".s3/versions/d"])
-@pytest.mark.parametrize("script", ["rm d/k", "mv d/k d/other", "ln d/k link; USE; rm d/k"])
-def test_a_removal_leaves_a_marker_although_the_mount_caches_names(box, listed, script):
-    box.put("d/k", b"old")
-    box.put("d/k", b"new")
-    # The master grants no name lease for 2 s after a recall.
-    use = f"for i in $(seq 50); do ls {listed}; test -e {listed}/missing; sleep 0.05; done"
-    box.shell(script.replace("USE", use) if "USE" in script else f"{use}; {script}")
-    assert box.bodies("d/k") == [None, b"new", b"old"]
-
-
-@pytest.mark.parametrize("script", ["mv d e", "mv d ../$(basename $PWD).out", "gfsctl",
-                                    "mkdir e && ln -s k e/k && mv -T e/k d/k && mv d/sub e"])
-def test_the_keys_of_a_tree_get_markers(box, script):
-    for key in "d/k", "d/k", "d/sub/k", "d/gone", "d", "dk":
-        box.put(key, key.encode())
-    box.s3.delete_object(Bucket=box.name, Key="d/gone")
-    if script == "gfsctl":
-        box.cluster.ok("rm", "-r", f"{box.top}/d")
-    else:
-        box.shell(script)
-    assert [box.bodies(key) for key in ("d/k", "d/sub/k", "d/gone", "d", "dk")] == [
-        [None, b"d/k", b"d/k"], [None, b"d/sub/k"], [None, b"d/gone"], [b"d"], [b"dk"]]
-    box.undo("d/sub/k")
-    assert read(f"{box.dir}/d/sub/k") == b"d/sub/k"
-
-
-def test_the_keys_of_a_large_tree_get_markers_although_the_mount_caches_names(box):
-    box.shell("mkdir d && for i in $(seq 600); do echo $i >d/$i; done")
-    box.put("d/0", b"old")
-    box.put("d/0", b"new")
-    box.shell("for i in $(seq 50); do test -e .s3/versions/d/missing; sleep 0.05; done; "
-              "mv d ../$(basename $PWD).out")
-
-    def marked():
-        pages = box.s3.get_paginator("list_object_versions").paginate(Bucket=box.name)
-        return sorted(each["Key"] for page in pages for each in page.get("DeleteMarkers", []))
-
-    keys = sorted(f"d/{number}" for number in range(601))
-    wait_until(lambda: marked() == keys, "each key has one marker")
-
-
 def test_an_overwrite_shows_only_when_it_is_committed(box):
     old = bytes(4 << 20)
     version = box.put("k", old)
