@@ -1,9 +1,7 @@
 """Taking access away works on every path, giving it back revives nothing, and reports agree."""
 
 import contextlib
-import grp
 import os
-import pwd
 import subprocess
 import sys
 import time
@@ -343,21 +341,30 @@ def test_a_new_token_drops_no_deny_unasked(site):
         assert site.json("user", "ls", options[0])[0]["groups"] == []
 
 
-def test_a_local_account_keeps_its_ids(site):
-    local = next((one for one in pwd.getpwall() if 1000 <= min(one.pw_uid, one.pw_gid) < 65534),
-                 None)
-    if local is None:
-        pytest.skip("this machine has only system accounts")
-    group = grp.getgrgid(local.pw_gid).gr_name
-    path = private_file(site, f":{group}", "640")
-    site.ok("setfacl", f"u:{local.pw_name}:r", path)
-    member, _ = site.user("--gids", f"{unique('3000')},{local.pw_gid}")
+@pytest.fixture
+def local_account(tmp_path):
+    """The user lisa and the group locals, with the id 4321. The tests have their own mounts."""
+    assert os.readlink("/proc/self/ns/mnt") != os.readlink(f"/proc/{os.getppid()}/ns/mnt")
+    with contextlib.ExitStack() as stack:
+        for name, line in ("passwd", "lisa:x:4321:4321::/:/bin/sh"), ("group", "locals:x:4321:"):
+            with open(f"/etc/{name}") as original:
+                (tmp_path / name).write_text(f"{original.read()}{line}\n")
+            subprocess.run(["mount", "--bind", tmp_path / name, f"/etc/{name}"], check=True)
+            stack.callback(subprocess.run, ["umount", "-l", f"/etc/{name}"], check=True)
+        yield
+
+
+@pytest.mark.root
+def test_a_local_account_keeps_its_ids(site, local_account):
+    path = private_file(site, ":locals", "640")
+    site.ok("setfacl", "u:lisa:r", path)
+    member, _ = site.user("--gids", f"{unique('3000')},4321")
     assert site.run_as(member, "cat", path).code == 0
-    site.ok("user", "add", local.pw_name)
-    site.ok("group", "add", group)
-    site.ok("setfacl", f"u:{local.pw_name}", path)
-    site.ok("group", "leave", group, member)
-    assert site.json("user", "ls", local.pw_name)[0]["uid"] == local.pw_uid
+    site.ok("user", "add", "lisa")
+    site.ok("group", "add", "locals")
+    site.ok("setfacl", "u:lisa", path)
+    site.ok("group", "leave", "locals", member)
+    assert site.json("user", "ls", "lisa")[0]["uid"] == 4321
     assert len(site.json("getfacl", path)[0]["entries"]) == 3
     assert site.run_as(member, "cat", path).code == 1
 
