@@ -318,10 +318,12 @@ def test_a_kept_file_survives_a_new_name_with_the_same_size_and_time(sides):
     put(a, log="monday")
     a.ok(*daily)
     a.ok("mv", "/d/log", "/d/rotated")
+    wait_until(lambda: a.json("df")["files"] == 1, "no snapshot shares the chunk")
     lose = remember(a, "restore")
     with gfs.connect(a.master.addr, credential=a.admin) as fs, fs.open("/d/rotated", "r+b") as file:
         file.write(b"fri")
     lose()
+    assert files(a) == dict(rotated="friday")
     assert "log: kept" in a.ctl(*daily).err
     assert local_files("archive/d") == dict(log="monday", rotated="friday")
     a.ok("mirror", "--archive", "archive/d", "gfs:/restored")
