@@ -6,6 +6,7 @@
 
 #define PERMISSIONS   07777U
 #define SET_IDS       06000U
+#define NS_PER_S      1000000000
 #define CLOCK_TICK_MS 10U /* the coarsest by which Linux stamps files */
 
 /* The master keeps only regular files while they are open. For others, a successor needs these. */
@@ -58,6 +59,22 @@ static bool is_snapshot_dir(const struct node *node)
     return node->inode >> GFS_SNAPSHOTS_SHIFT != 0 && !node_is_file(node);
 }
 
+static void give_ctime(const struct node_task *task, struct node *node,
+                       struct gfs_inode_attr *inout_attr)
+{
+    struct node_ctime *shown = &node->shown_ctime;
+    bool is_arriving = node->sync.is_running || node->logged.count > 0;
+    if (shown->time_ns != 0 && (is_arriving || inout_attr->change == shown->change)) {
+        inout_attr->ctime_s = shown->time_ns / NS_PER_S;
+        inout_attr->ctime_ns = (uint32_t)(shown->time_ns % NS_PER_S);
+    } else if ((is_arriving || node->sync.is_wanted) && task->ticket >= node->written_at) {
+        *shown = (struct node_ctime){inout_attr->ctime_s * NS_PER_S + inout_attr->ctime_ns,
+                                     inout_attr->change};
+    } else {
+        shown->time_ns = 0;
+    }
+}
+
 uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
                         struct gfs_inode_attr *inout_attr, uint32_t lookups)
 {
@@ -83,6 +100,7 @@ uint32_t node_give_attr(struct node_table *table, const struct node_task *task,
         node->invalidation.not_before_ms = nodes_kernel_ms(table) + NODE_REPLY_MS;
     }
     if (node_is_file(node)) {
+        give_ctime(task, node, inout_attr);
         inout_attr->size_bytes = node_give_size(table, task, node, inout_attr->size_bytes);
     } else {
         cache->given_ms = nodes_kernel_ms(table);

@@ -296,6 +296,13 @@ struct node_logged {
     bool is_new; /* no other client can have opened it yet */
 };
 
+/* The ctime that a file showed while it had unsent changes. The master stamps those later, which
+ * git would take for an edit. So this one stays until the next change. */
+struct node_ctime {
+    int64_t time_ns; /* 0: none */
+    uint64_t change; /* the counter after those changes, as far as they have arrived */
+};
+
 /* It exists while the kernel or an operation refers to it, or it has an error to report. */
 struct node {
     uint64_t inode;
@@ -309,6 +316,7 @@ struct node {
 
     struct gfs_inode_attr attr; /* the latest from the master; mode 0: none yet */
     uint64_t attr_ticket, learned_at;
+    struct node_ctime shown_ctime;
     struct node_stamps stamps;
     uint64_t no_xattrs_ticket; /* of a reply that showed none; 0: there was no such reply */
     struct node_deferred *deferred;
@@ -380,6 +388,7 @@ struct node_packed {
     uint64_t packed_at, changed_at, attr_ticket, no_xattrs_ticket, linked_ticket;
     uint64_t attr_change, page_change, size, size_limit;
     struct node_stamps stamps;
+    struct node_ctime shown_ctime;
     bool has_attrs, has_pages, is_size_assumed, is_restored;
     UT_hash_handle hh;
 };

@@ -318,6 +318,7 @@ void node_end_write(struct node_table *table, struct node_task *task, uint64_t e
     struct node *node = task->node;
     assert(task->is_writing && node->writes > 0);
     task->is_writing = false;
+    node->shown_ctime.time_ns = 0;
     if (task->fills_pages) {
         node->cache.has_pages = node->cache.has_written_pages = true;
         node->cache.is_unfilled_anew = true;

@@ -104,6 +104,7 @@ void node_pack(struct node_table *table, struct node *take_node)
         .size = cache->size,
         .size_limit = cache->size_limit,
         .stamps = take_node->stamps,
+        .shown_ctime = take_node->shown_ctime,
         .has_attrs = cache->has_attrs,
         .has_pages = cache->has_pages,
         .is_size_assumed = cache->is_size_assumed,
@@ -122,6 +123,7 @@ static struct node *unpack(struct node_table *table, struct node_packed *take_pa
     node->attr = packed->attr;
     node->lookups = packed->lookups;
     node->stamps = packed->stamps;
+    node->shown_ctime = packed->shown_ctime;
     node->is_restored = packed->is_restored;
     node->learned_at = node->written_at = packed->changed_at;
     node->attr_ticket = packed->attr_ticket;

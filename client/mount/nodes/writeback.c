@@ -143,16 +143,17 @@ uint64_t nodes_next_inode(struct node_table *table, const struct node_delegation
     return log->delegation_count < DIRS_MAX ? inode : 0;
 }
 
-static void stamp_change(struct gfs_inode_attr *inout_attr, int64_t time_ns)
+static void stamp_change(struct node *node, int64_t time_ns)
 {
-    inout_attr->ctime_s = time_ns / 1000000000;
-    inout_attr->ctime_ns = (uint32_t)(time_ns % 1000000000);
+    node->attr.ctime_s = time_ns / 1000000000;
+    node->attr.ctime_ns = (uint32_t)(time_ns % 1000000000);
+    node->shown_ctime = (struct node_ctime){time_ns, node->attr.change};
 }
 
 /* A file keeps the master's change counter, which is also the version of its pages. */
 static void stamp_dir(struct node_table *table, struct node *dir, int64_t time_ns)
 {
-    stamp_change(&dir->attr, time_ns);
+    stamp_change(dir, time_ns);
     dir->attr.change = max_u64(dir->attr.change + 1, (uint64_t)time_ns + 1);
     dir->attr_ticket = ++table->clock;
 }
@@ -171,7 +172,7 @@ static void count_links(struct node *node, int added, int64_t time_ns)
 {
     node->attr.nlink = node_is_file(node) ? node->attr.nlink + (uint32_t)added : 0;
     node->logged.nlink = node->attr.nlink;
-    stamp_change(&node->attr, time_ns);
+    stamp_change(node, time_ns);
 }
 
 static void delegate_new(struct node_table *table, const struct node_change *change)
@@ -212,7 +213,7 @@ static void apply(struct node_table *table, struct node_change *change)
                          &target->deferred->attr);
         }
         target->logged.which |= what->which;
-        stamp_change(&target->attr, what->time_ns);
+        stamp_change(target, what->time_ns);
         break;
     case GFS_MSG_RENAME:
         count_entries(table, change->dir, target, -1, what->time_ns);
@@ -467,6 +468,9 @@ static void take_attr(struct node_table *table, const struct node_task *task,
     if (file->logged.is_new && file->cache.page_change >= file->attr.change &&
         !file->sync.is_running) {
         file->cache.page_change = attr->change;
+    }
+    if (file->logged.is_new) {
+        file->shown_ctime.change = attr->change;
     }
     file->logged.is_new &= file->logged.count > 0;
     if (!file->sync.is_running) {

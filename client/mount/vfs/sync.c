@@ -118,8 +118,9 @@ static void handles_synced(struct op *op)
         node_synced_to(nodes, &op->task, &op->attr);
     }
     bool was_closed = node->sync.closed_at != 0;
-    node_end_sync(nodes, &op->task,
-                  gfs_change_after_syncs(op->sync.handles->file, node->cache.page_change));
+    const struct gfs_file *file = op->sync.handles->file;
+    node->shown_ctime.change = gfs_change_after_syncs(file, node->shown_ctime.change);
+    node_end_sync(nodes, &op->task, gfs_change_after_syncs(file, node->cache.page_change));
     for (struct vfs_handle *handle = op->sync.handles, *next; handle != NULL; handle = next) {
         next = handle->next_synced;
         if (handle->sync_err != GFS_OK) {
