@@ -460,6 +460,8 @@ struct gfs_record {
 GFS_API enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *records,
                                      size_t count, uint64_t *ret_offsets,
                                      size_t *ret_done) GFS_MUST_CHECK;
+/* BAD_RECORD: the file has plain bytes, which a record's header would damage. Open it for READ. */
+GFS_API enum gfs_err gfs_check_records(struct gfs_file *file) GFS_MUST_CHECK;
 /* The largest record the file takes: a quarter of a chunk, 16 MiB at most, less its header. */
 GFS_API size_t gfs_record_max(const struct gfs_file *file);
 /*

@@ -61,6 +61,7 @@ CALLS = {
     "gfs_snapshot": (P, T, T),
     "gfs_append": (P, P, SIZE, P),
     "gfs_append_many": (P, P, SIZE, P, P),
+    "gfs_check_records": (P,),
     "gfs_read_record": (P, P, P, P),
     "gfs_wait": (P, U64, U32, P),
     "gfs_checksum": (P, T, P, P),

@@ -210,8 +210,10 @@ class Client(Admin, Inodes):
 
     def append(self, path: Path, records: Any) -> list[int]:
         """Appends a record, or each of a list, exactly once; makes the file. Returns their offsets.
-        For many calls: open_raw(path, WRITE | CREATE).append."""
-        with self.open_raw(path, OpenFlags.WRITE | OpenFlags.CREATE) as file:
+        BadRecordError: the file has plain bytes. For many calls: open_raw(path, WRITE | CREATE).append."""
+        with self.open_raw(path, OpenFlags.READ | OpenFlags.WRITE | OpenFlags.CREATE) as file:
+            with contextlib.suppress(PermissionError):  # a user who may only write cannot check
+                call(lib.gfs_check_records, file._handle)
             if isinstance(records, (bytes, bytearray, memoryview)):
                 return [file.append(records)]
             return file.append_many(list(records))

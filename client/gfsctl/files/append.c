@@ -124,22 +124,11 @@ static enum ctl_exit append_whole(struct append_run *run)
     return result == CTL_OK ? append_records(run, &record, 1) : result;
 }
 
-/* A record's binary header would damage a file of plain bytes. A user who may write the file but
- * not read it cannot check, and appends anyway. */
+/* A user who may write the file but not read it cannot check, and appends anyway. */
 static enum ctl_exit append_check_content(const struct append_run *run)
 {
-    enum content content = CONTENT_EMPTY;
-    enum gfs_err err = content_probe(run->file, &content);
-    if (err != GFS_OK && err != GFS_ERR_ACCESS) {
-        return ctl_fail_gfs(run->ctl, err, NULL);
-    }
-    if (content == CONTENT_PLAIN) {
-        return ctl_fail(run->ctl,
-                        "%s: not a record file, and a record's binary header would damage it; "
-                        "append to a new or empty file",
-                        run->path);
-    }
-    return CTL_OK;
+    enum gfs_err err = gfs_check_records(run->file);
+    return err == GFS_OK || err == GFS_ERR_ACCESS ? CTL_OK : ctl_fail_gfs(run->ctl, err, NULL);
 }
 
 static enum ctl_exit append_to(const struct ctl *ctl, const char *path)

@@ -100,7 +100,8 @@ static enum gfs_err file_begin_read(struct gfs_file *file, uint64_t *ret_commits
     *ret_unsynced = false;
     if (!(file->flags & GFS_OPEN_READ))
         return failure_set(GFS_ERR_INVAL, "read %s: the file is not open for reading", file->path);
-    enum gfs_err err = context_await(file->context, "read", file->path);
+    enum gfs_err err = fs_check_process(file->fs);
+    err = err == GFS_OK ? context_await(file->context, "read", file->path) : err;
     if (err != GFS_OK || file->cache->writer == NULL)
         return err;
     return unsynced_check(&file->cache->reader, file->cache->writer, ret_commits, ret_unsynced);
@@ -362,11 +363,17 @@ enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr)
 
 /* ---- write --------------------------------------------------------------------------------- */
 
+enum gfs_err file_check_usable(const struct gfs_file *file, const char *what)
+{
+    enum gfs_err err = fs_check_process(file->fs);
+    return err == GFS_OK ? context_check(file->context, what, file->path) : err;
+}
+
 static enum gfs_err file_check_writable(const struct gfs_file *file)
 {
     if (file->writer == NULL)
         return failure_set(GFS_ERR_INVAL, "write %s: the file is not open for writing", file->path);
-    return context_check(file->context, "write", file->path);
+    return file_check_usable(file, "write");
 }
 
 /* The policy of the file's nearest existing ancestor; NULL if it cannot be fetched. */
@@ -439,7 +446,7 @@ enum gfs_err gfs_write(struct gfs_file *file, const void *buf, size_t len_bytes)
 
 enum gfs_err gfs_sync(struct gfs_file *file)
 {
-    enum gfs_err err = context_check(file->context, "sync", file->path);
+    enum gfs_err err = file_check_usable(file, "sync");
     return err == GFS_OK && file->cache->writer != NULL ? writer_sync(file->cache->writer) : err;
 }
 
@@ -458,14 +465,16 @@ enum gfs_err file_lease_within(struct gfs_file *file, uint32_t wait_ms)
 enum gfs_err file_fsync(struct gfs_file *file, bool data_only, uint64_t since_us,
                         struct gfs_inode_attr *ret_attr)
 {
-    enum gfs_err err = context_check(file->context, "sync", file->path);
+    enum gfs_err err = file_check_usable(file, "sync");
     return err == GFS_OK ? writer_fsync(file->cache->writer, data_only, since_us, ret_attr) : err;
 }
 
 enum gfs_err gfs_ftruncate(struct gfs_file *file, uint64_t size_bytes)
 {
     enum gfs_err err = file_check_writable(file);
-    return err == GFS_OK ? file_cache_truncate(file->cache, file->context, size_bytes, NULL) : err;
+    err = err == GFS_OK ? file_cache_truncate(file->cache, file->context, size_bytes, NULL) : err;
+    file->records.is_outdated = true;
+    return err;
 }
 
 /* ---- close --------------------------------------------------------------------------------- */
@@ -487,12 +496,13 @@ void file_drop_anonymous(struct gfs *fs, uint64_t inode, const struct context *c
 
 enum gfs_err gfs_close(struct gfs_file *file)
 {
-    return file != NULL ? file->close(file, true) : GFS_OK;
+    enum gfs_err err = file != NULL ? fs_check_process(file->fs) : GFS_OK;
+    return file != NULL && err == GFS_OK ? file->close(file, true) : err;
 }
 
 void gfs_abandon(struct gfs_file *file)
 {
-    if (file != NULL) {
+    if (file != NULL && fs_check_process(file->fs) == GFS_OK) {
         file->close(file, false);
     }
 }

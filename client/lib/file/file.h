@@ -17,6 +17,7 @@ struct record_buffer {
     size_t cap_bytes;
     uint64_t offset; /* of data in the file */
     size_t len_bytes;
+    _Atomic bool is_outdated; /* a truncation may have come since; any thread */
 };
 
 /* What is known of an inode's data, and its unsynced writes. Open files may share one. */
@@ -75,6 +76,8 @@ struct gfs_file {
 void file_init(struct gfs_file *file, int flags, struct file_cache *cache,
                const struct context *context);
 void file_release(struct gfs_file *file);
+/* Whether it belongs to this process, and its session lasts. Sets the error text. */
+enum gfs_err file_check_usable(const struct gfs_file *file, const char *what) GFS_MUST_CHECK;
 /* Whether the arguments of gfs_open are valid. Sets the error text. */
 enum gfs_err file_check_open(const struct gfs *fs, const char *path, int flags,
                              const struct gfs_create_options *opts) GFS_MUST_CHECK;

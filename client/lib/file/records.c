@@ -1,5 +1,7 @@
 /* Records of gfs.h: appending them, reading a file record by record, waiting for more. */
+#include <endian.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -11,13 +13,15 @@
 #define RECORDS_AHEAD_BYTES (1u << 20)
 #define RECORDS_WAIT_MS     20000u /* of one WAIT: the master answers by then */
 #define RECORDS_SPARE_MS    5000u
+#define RECORDS_PADDED_MAX  16 /* chunks; more in a row are a hole in a plain file */
 
 /* Buffers [offset, offset + need); *ret_have may be less at the file's end. */
 static enum gfs_err buffer_fill(struct gfs_file *file, uint64_t offset, size_t need,
                                 size_t *ret_have)
 {
     struct record_buffer *buffer = &file->records;
-    if (offset >= buffer->offset && offset - buffer->offset + need <= buffer->len_bytes) {
+    if (offset >= buffer->offset && need <= buffer->len_bytes &&
+        offset - buffer->offset <= buffer->len_bytes - need) {
         *ret_have = buffer->len_bytes - (size_t)(offset - buffer->offset);
         return GFS_OK;
     }
@@ -124,8 +128,9 @@ enum gfs_err gfs_read_record(struct gfs_file *file, uint64_t *offset, const void
 {
     uint64_t at = *offset;
     size_t have = 0, total = 0;
-    if (at == 0) {
-        file->records.len_bytes = 0; /* the reader may have seen that the file was emptied */
+    /* At 0, the reader may have seen that the file was emptied. */
+    if (atomic_exchange(&file->records.is_outdated, false) || at == 0) {
+        file->records.len_bytes = 0;
     }
     enum gfs_err err = buffer_fill(file, at, 1, &have);
     while (err == GFS_OK && have > 0 && *buffer_at(file, at) == 0) {
@@ -156,6 +161,7 @@ enum gfs_err gfs_wait(struct gfs_file *file, uint64_t offset, uint32_t timeout_m
                       uint64_t *ret_size_bytes)
 {
     uint64_t until_ms = loop_now_ms() + timeout_ms;
+    file->records.is_outdated = true;
     for (;;) {
         uint64_t now_ms = loop_now_ms();
         uint64_t left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
@@ -195,6 +201,38 @@ size_t gfs_record_max(const struct gfs_file *file)
     return record_max(file->cache->reader.chunk_size_bytes);
 }
 
+/* Each chunk of a record file begins with a header, or is all padding. This reads the last one,
+ * which an append needs in any case. */
+enum gfs_err gfs_check_records(struct gfs_file *file)
+{
+    static const uint32_t padding[GFS_RECORD_HEADER_BYTES / sizeof(uint32_t)];
+    struct gfs_attr attr;
+    enum gfs_err err = gfs_fstat(file, &attr);
+    if (err != GFS_OK) {
+        return err;
+    }
+    uint64_t end = attr.size_bytes;
+    for (int i = 0; end > 0 && i < RECORDS_PADDED_MAX; i++) {
+        uint32_t header[GFS_RECORD_HEADER_BYTES / sizeof(uint32_t)] = {0}; /* magic, length, ... */
+        uint64_t start = (end - 1) / attr.chunk_size_bytes * attr.chunk_size_bytes;
+        size_t len = 0;
+        err = gfs_pread(file, start, header, sizeof header, &len);
+        if (err != GFS_OK || (len == sizeof header && le32toh(header[0]) == GFS_RECORD_MAGIC &&
+                              le32toh(header[1]) <= gfs_record_max(file))) {
+            return err;
+        }
+        if (end - start < attr.chunk_size_bytes || memcmp(header, padding, sizeof header) != 0) {
+            break;
+        }
+        end = start;
+    }
+    return end == 0 ? GFS_OK
+                    : failure_set(GFS_ERR_BAD_RECORD,
+                                  "%s: not a record file, and a record's binary header would "
+                                  "damage it; append to a new or empty file",
+                                  file->path);
+}
+
 static enum gfs_err check_records(const struct gfs_file *file, const struct gfs_record *records,
                                   size_t count)
 {
@@ -207,7 +245,7 @@ static enum gfs_err check_records(const struct gfs_file *file, const struct gfs_
                 GFS_ERR_TOO_LARGE,
                 "append %s: a record of %zu bytes; the limit is %zu, a quarter of its chunk size",
                 file->path, records[i].len_bytes, gfs_record_max(file));
-    return context_check(file->context, "append", file->path);
+    return file_check_usable(file, "append");
 }
 
 enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *records, size_t count,
@@ -215,6 +253,9 @@ enum gfs_err gfs_append_many(struct gfs_file *file, const struct gfs_record *rec
 {
     enum gfs_err err = check_records(file, records, count);
     size_t done = 0;
+    if (err == GFS_OK && writer_unsynced(file->writer).end_bytes > 0) {
+        err = writer_sync(file->writer); /* or they would later overwrite the records */
+    }
     if (err != GFS_OK)
         return err;
     uint64_t total_bytes = 0;

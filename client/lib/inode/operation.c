@@ -579,7 +579,7 @@ static enum gfs_err admit(struct operation *op)
 enum gfs_err operation_run(struct operation *take_op)
 {
     struct operation *op = take_op;
-    enum gfs_err err = op->err;
+    enum gfs_err err = op->err != GFS_OK ? op->err : fs_check_process(op->fs);
     if (err == GFS_OK && op->options.done == NULL) {
         return run_sync(op);
     }

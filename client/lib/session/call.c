@@ -267,12 +267,15 @@ static enum gfs_err call_first(struct gfs *fs, struct call_wait *wait, const str
 
 enum gfs_err call_master(struct gfs *fs, const struct call *call)
 {
+    enum gfs_err err = fs_check_process(fs);
+    if (err != GFS_OK) {
+        return err;
+    }
     meter_call(fs->meter, call->context, TENANT_REQUESTS, request_cost(call->type));
     struct call_wait wait = {.call = call, .fs = fs};
     sem_init(&wait.answered, 0, 0);
     struct retry *retry = &wait.retry;
     begin_tries(fs, call, retry);
-    enum gfs_err err;
     uint32_t wait_ms;
     for (;;) {
         if (context_has_expired(call->context)) {

@@ -300,6 +300,7 @@ enum gfs_err fs_connect_writer(const char *master, const struct gfs_options *opt
     struct gfs *fs = calloc(1, sizeof(*fs));
     if (fs == NULL)
         return failure_set(GFS_ERR_NO_MEMORY, "connect: out of memory");
+    fs->forks = fs_count_forks();
     pthread_mutex_init(&fs->lock, NULL);
     leader_init(&fs->leader);
     hedge_init(&fs->hedge);
@@ -349,7 +350,7 @@ out:
 
 void gfs_disconnect(struct gfs *fs)
 {
-    if (fs == NULL)
+    if (fs == NULL || fs_check_process(fs) != GFS_OK)
         return;
     struct fs_extension *inodes = atomic_load(&fs->inodes);
     if (inodes != NULL) {

@@ -12,6 +12,33 @@
 
 #define FS_REPORTS_PER_SECOND 8
 
+static uint32_t fork_count; /* changes only in a child, while that has one thread */
+
+static void note_fork(void)
+{
+    fork_count++;
+}
+
+static void watch_forks(void)
+{
+    (void)pthread_atfork(NULL, NULL, note_fork);
+}
+
+uint32_t fs_count_forks(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, watch_forks);
+    return fork_count;
+}
+
+enum gfs_err fs_check_process(const struct gfs *fs)
+{
+    return fs->forks == fork_count
+               ? GFS_OK
+               : failure_set(GFS_ERR_INVAL,
+                             "a connection cannot be used after fork: connect again");
+}
+
 const struct gfs_options *fs_options(const struct gfs *fs)
 {
     return &fs->opts;

@@ -29,6 +29,7 @@ struct fs_extension {
 
 struct gfs {
     /* set by gfs_connect, then only read */
+    uint32_t forks; /* as from fs_count_forks */
     struct loop *loop;
     struct rpc_client *rpc;
     struct renewer *renewer; /* NULL: the credential does not renew itself */
@@ -79,6 +80,10 @@ struct gfs {
     uint32_t report_count;   /* in it */
 };
 
+/* How many forks have led to this process, since the first call. */
+uint32_t fs_count_forks(void);
+/* INVAL, with an error text, in a child of the process that connected: it lacks the threads. */
+enum gfs_err fs_check_process(const struct gfs *fs) GFS_MUST_CHECK;
 /* With the defaults filled in. */
 const struct gfs_options *fs_options(const struct gfs *fs);
 struct meter *fs_meter(const struct gfs *fs);
