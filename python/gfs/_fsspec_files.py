@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import atexit
+import errno
 import functools
 import io
+import sys
+import weakref
 from typing import Any
 
 from fsspec.spec import AbstractBufferedFile
@@ -85,22 +89,44 @@ class BlockReader(AbstractBufferedFile):
         self.raw.close()
 
 
+_new_files: weakref.WeakSet[Writer] = weakref.WeakSet()
+
+
+@atexit.register
+def _discard_after_crash() -> None:
+    if getattr(sys, "last_value", None) is not None and not hasattr(sys, "ps1"):
+        for file in list(_new_files):
+            file.discard()
+
+
 class Writer(Buffered):
     """Closed, the file is there; in a transaction it waits for `commit` or `discard`.
 
-    A new file that is closed because of an exception is discarded.
+    A new file that is closed or dropped because of an exception is discarded.
     """
 
     def __init__(self, raw: RawFile, autocommit: bool):
         super().__init__(io.BufferedWriter(raw, WRITE_BUFFER_BYTES))
         self.autocommit = autocommit
         self._earlier_error = _unwinding.current()
+        self._is_finalizers = _unwinding.is_releasing()
+        if raw.flags & OpenFlags.ATOMIC:
+            _new_files.add(self)
+
+    def _abandon(self, error: BaseException | None) -> None:
+        """A generator cannot tell whether its consumer has finished or failed."""
+        is_lost = isinstance(error, GeneratorExit) and not self.closed
+        self.discard()
+        if is_lost:
+            why = "not stored, because its generator was closed; call commit() first"
+            raise OSError(errno.ECANCELED, why, self.name)
 
     def close(self) -> None:
         if self.closed:
             return
-        if self.raw.flags & OpenFlags.ATOMIC and _unwinding.is_failing(self._earlier_error):
-            self.discard()
+        if self in _new_files and (_unwinding.is_failing(self._earlier_error) or
+                                   _unwinding.is_releasing() and not self._is_finalizers):
+            self._abandon(_unwinding.current())
             return
         self._buffer.flush()
         if self.autocommit:
@@ -121,10 +147,10 @@ class Writer(Buffered):
         self.raw.close()
 
     def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
-        if kind is None:
-            self.close()
+        if _unwinding.is_failure(value) and (self in _new_files or not self.autocommit):
+            self._abandon(value)
         else:
-            self.discard()
+            self.close()
 
 
 class CompressedWriter(io.BufferedIOBase):
@@ -165,8 +191,9 @@ class TextWriter(io.TextIOWrapper):
     """Text over a Writer, with its way of leaving a `with` block."""
 
     def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
-        if kind is not None and hasattr(self.buffer, "discard"):
-            self.buffer.discard()
+        buffer: Any = self.buffer
+        if _unwinding.is_failure(value) and buffer in _new_files:
+            buffer.__exit__(kind, value, trace)
         self.close()
 
 

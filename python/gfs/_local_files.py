@@ -7,7 +7,45 @@ import errno
 import os
 import secrets
 import stat
-from typing import BinaryIO, Iterator
+import zlib
+from typing import Any, BinaryIO, Iterator
+
+from .client import Client
+from .file import RawFile
+from .values import Attr
+
+COPY_BYTES = 4 << 20
+
+
+def _blocks(source: Any) -> Iterator[memoryview]:
+    buffer = memoryview(bytearray(COPY_BYTES))
+    while got := source.readinto(buffer):
+        yield buffer[:got]
+
+
+def copy(source: Any, target: Any, callback: Any) -> None:
+    for block in _blocks(source):
+        target.write(block)
+        callback.relative_update(len(block))
+
+
+def download(client: Client, source: RawFile, before: Attr, target: Any, callback: Any) -> None:
+    """Fails if the source changes meanwhile, other than by appends."""
+    crc = 0
+    for block in _blocks(source):
+        crc = zlib.crc32(block, crc)
+        target.write(block)
+        callback.relative_update(len(block))
+    now, size = source.stat(), source.tell()
+    is_same = size >= before.size_bytes and now.mtime_ms == before.mtime_ms
+    if not is_same and now.size_bytes > before.size_bytes <= size:
+        with client.open_raw(source.name) as again:  # without what the first has cached
+            present = 0
+            for at in range(0, size, COPY_BYTES):
+                present = zlib.crc32(again.pread(min(COPY_BYTES, size - at), at), present)
+            is_same = present == crc
+    if not is_same:
+        raise OSError(errno.EAGAIN, "the file changed while it was read", source.name)
 
 
 @contextlib.contextmanager

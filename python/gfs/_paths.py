@@ -119,7 +119,10 @@ def transfers(fs: Any, source: Any, other: Any, target: Any, recursive: bool,
     if not names:
         return []
     base = fs._strip_protocol(source)
-    if _is_pattern(fs, base):
+    above, last = posixpath.split(base)
+    if _is_pattern(fs, base) and last in ("*", "**") and not _SPECIAL.search(above):
+        keeps_name = True  # also that of a single directory, unlike in fsspec
+    elif _is_pattern(fs, base):
         base = posixpath.commonpath(names)
         keeps_name = len(names) == 1
     else:

@@ -8,13 +8,34 @@ from __future__ import annotations
 
 import dis
 import sys
+from types import FrameType
 
 _HANDLER_ENDS = ("RERAISE", "RAISE_VARARGS", "POP_EXCEPT")
+_POP_EXCEPT = dis.opmap["POP_EXCEPT"]
 _LEAVES = ("JUMP_FORWARD", "JUMP_BACKWARD", "RETURN_")  # the next instruction does not follow
 
 
 def current() -> BaseException | None:
     return sys.exc_info()[1]
+
+
+def is_failure(error: BaseException | None) -> bool:
+    return error is not None and not (isinstance(error, SystemExit) and error.code in (None, 0))
+
+
+def is_releasing() -> bool:
+    """Whether the caller runs as a finalizer, because a handler is releasing its exception, and
+    with it the frames that the exception has left."""
+    frame: FrameType | None = sys._getframe()
+    while frame is not None:
+        code, at = frame.f_code.co_code, frame.f_lasti
+        after = code[at + 2:at + 3]
+        # The end of `except ... as NAME`.
+        unbinds = at >= 4 and after and dis.opname[after[0]].startswith("DELETE_")
+        if code[at - 4 if unbinds else at] == _POP_EXCEPT:
+            return True
+        frame = frame.f_back
+    return False
 
 
 def is_failing(known: BaseException | None) -> bool:
@@ -24,7 +45,7 @@ def is_failing(known: BaseException | None) -> bool:
     always raises. A clause that can end normally has dealt with the exception.
     """
     error = current()
-    if error is None or error is known or error.__traceback__ is None:
+    if error is None or error is known or error.__traceback__ is None or not is_failure(error):
         return False
     handler = error.__traceback__.tb_frame
     code = list(dis.get_instructions(handler.f_code))

@@ -404,7 +404,8 @@ class Buffered(io.BufferedIOBase):
         return self.raw.closed
 
     def __iter__(self) -> Iterator[bytes]:
-        yield from self._buffer
+        for line in self._buffer:  # `yield from` would close the file with the loop
+            yield line
 
     read, read1, readinto, readinto1, readline, peek, write, flush, seek, tell, truncate, readable, writable, \
         seekable, close = map(_of_buffer, (

@@ -8,12 +8,12 @@ $GFS_MASTER. A call may open files of several clusters, but listing, copying, mo
 URL of another cluster raises ValueError.
 
 - A written file appears when it is closed, with the permissions of the file that it replaces. It
-  does not appear if it is closed while an exception propagates, unless you call `file.commit()` or
+  does not appear if an exception closes it or leaves it unclosed, unless you call `file.commit()` or
   use `simplecache::`.
 - Files written within `with fs.transaction:` appear one by one at its end. If one fails, those
   before it remain.
 - `auto_mkdir`, which creates parent directories, is on by default only for URLs.
-- `copy` makes a snapshot. `mv` and `rm(recursive=True)` are atomic for one path.
+- `copy` shares the chunks of your own files. `mv` and `rm(recursive=True)` are atomic for one path.
 - `get` and `put` copy only contents, but `get` also recreates symbolic links. `get` replaces a
   local file only when the copy is complete. Both fail if their source changes.
 - `open` follows no symbolic links. `info` gives them the type `link`, and special files the type
@@ -31,6 +31,7 @@ import functools
 import io
 import os
 import secrets
+import stat
 import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -46,12 +47,12 @@ from fsspec.utils import isfilelike, stringify_path
 
 from . import _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, FileTransaction, Reader, TextWriter, Writer, info_of
+from ._local_files import COPY_BYTES
 from .client import Client, _new_mode, check_options, connect, default_master
 from .errors import GfsError
-from .file import BUFFER_BYTES, RawFile
-from .values import OpenFlags
+from .file import BUFFER_BYTES, RawFile, sync_at_exit
+from .values import Attr, OpenFlags
 
-COPY_BYTES = 4 << 20
 FILE_THREADS = 8
 _FSSPECS = ("skip_instance_cache", "use_listings_cache", "listings_expiry_time", "max_paths", "asynchronous",
             "loop")  # options that fsspec has for all file systems
@@ -99,13 +100,6 @@ def _cut(file: RawFile, start: int | None, end: int | None) -> bytes:
     if start < 0 or end is None or end < 0 or end - start > COPY_BYTES:
         start, end, _ = slice(start, end).indices(file.stat().size_bytes)
     return file.pread(max(0, end - start), start)
-
-
-def _copy(source: Any, target: Any, callback: Any) -> None:
-    buffer = memoryview(bytearray(COPY_BYTES))
-    while got := source.readinto(buffer):
-        target.write(buffer[:got])
-        callback.relative_update(got)
 
 
 def _transfer(transfer_file: Any, pairs: list[tuple], callback: Any, options: dict) -> None:
@@ -337,6 +331,21 @@ class GFSFileSystem(AbstractFileSystem):
             else:
                 self.client.unlink(one)
 
+    def _clone(self, source: str, attr: Attr, path: str) -> bool:
+        """False: a clone would keep another owner or set-id bits, or the source is in a read-only snapshot."""
+        with self.client.open_raw(path, _WRITE["wb"]) as probe:
+            new = probe.stat()
+        if not (attr.is_symlink or attr.is_special) and (new.uid, new.gid, 0) != (
+                attr.uid, attr.gid, attr.mode & (stat.S_ISUID | stat.S_ISGID)):
+            return False
+        try:
+            self.client.snapshot(source, path)
+        except OSError as error:
+            if error.errno != errno.EROFS:
+                raise
+            return False
+        return True
+
     def cp_file(self, path1: Any, path2: Any, **kwargs: Any) -> None:
         source, target = self._strip_protocol(path1), self._strip_protocol(path2)
         attr = self.client.stat(source)
@@ -346,14 +355,10 @@ class GFSFileSystem(AbstractFileSystem):
         mode = attr.mode & 0o777 & self._most_for(target)
         self.client.mkdir(self._parent(target), parents=True)
         beside = f"{self._parent(target).rstrip('/')}/.copy-{secrets.token_hex(8)}"
-        try:
-            self.client.snapshot(source, beside)
-        except OSError as error:
-            if error.errno != errno.EROFS:  # a file in a read-only snapshot cannot be cloned
-                raise
+        if not self._clone(source, attr, beside):
             with self.client.open(source, "rb") as old, \
                     self.client.atomic(target, permissions=mode or 0o600) as new:
-                _copy(old, new, _DEFAULT_CALLBACK)
+                _local_files.copy(old, new, _DEFAULT_CALLBACK)
             return
         try:
             if mode != attr.mode & 0o777 and not attr.is_symlink:
@@ -407,7 +412,7 @@ class GFSFileSystem(AbstractFileSystem):
     def touch(self, path: Any, truncate: bool = True, **kwargs: Any) -> None:
         path = self._strip_protocol(path)
         if truncate:
-            self._create(path, _WRITE["wb"]).publish()
+            self.pipe_file(path, b"")
         else:
             self._create(path, _WRITE["ab"]).close()
             self.client.set_mtime(path)
@@ -465,7 +470,8 @@ class GFSFileSystem(AbstractFileSystem):
         try:
             if compression is not None:
                 file = CompressedWriter(file, compr[compression](file, mode=mode[0]))
-            return file if "b" in mode else TextWriter(file, **text)
+            file = file if "b" in mode else TextWriter(file, **text)
+            return sync_at_exit(file) if "a" in mode else file
         except BaseException:
             file.close()  # which discards it
             raise
@@ -532,11 +538,7 @@ class GFSFileSystem(AbstractFileSystem):
             callback.set_size(attr.size_bytes)
             with (contextlib.nullcontext(outfile) if outfile is not None else
                   _local_files.replacement(os.fspath(lpath), attr.mode & 0o777, root)) as target:
-                _copy(source, target, callback)
-                now = source.stat()  # one that has only grown is fine
-                if source.tell() < attr.size_bytes or \
-                        now.size_bytes <= attr.size_bytes and now.mtime_ms != attr.mtime_ms:
-                    raise OSError(errno.EAGAIN, "the file changed while it was read", rpath)
+                _local_files.download(self.client, source, attr, target, callback)
 
     def cat_ranges(self, paths: list, starts: Any, ends: Any, max_gap: int | None = None,
                    on_error: str = "return", **kwargs: Any) -> list:
@@ -588,5 +590,5 @@ class GFSFileSystem(AbstractFileSystem):
         with open(lpath, "rb", buffering=0) as source, self._target(rpath, mode, kwargs) as target:
             before = os.fstat(source.fileno())
             callback.set_size(before.st_size)
-            _copy(source, target, callback)
+            _local_files.copy(source, target, callback)
             _local_files.check_unchanged(source.fileno(), before, lpath)

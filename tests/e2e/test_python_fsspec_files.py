@@ -6,6 +6,7 @@ import gzip
 import os
 import pathlib
 import pickle
+import subprocess
 import sys
 
 import fsspec
@@ -269,3 +270,106 @@ def test_an_unreadable_directory_is_not_copied_as_empty(fs, folder, monkeypatch)
     for source in ("/d", ["/d"], "/d/closed"):
         with pytest.raises(PermissionError):
             fs.get(source, f"{folder}/copy", recursive=True)
+
+
+def test_a_file_that_an_exception_leaves_unclosed_is_discarded(fs):
+    def write(mode, data):
+        file = fs.open("/f", mode)
+        file.write(data)
+        raise KeyError
+
+    fs.pipe_file("/f", b"good")
+    for args in ("wb", b"half"), ("w", "half"):
+        with contextlib.suppress(KeyError):
+            write(*args)
+        try:
+            write(*args)
+        except KeyError as error:
+            assert not error.args
+        assert fs.cat_file("/f") == b"good"
+
+
+@pytest.mark.parametrize("end, stored", [
+    ("pass", b"new"), ("1 / 0", b"old"), ("with file: sys.exit(1)", b"old"),
+    ("with file: sys.exit()", b"new"), ("try: sys.exit(0)\nfinally: file.close()", b"new")])
+def test_a_file_is_stored_if_its_program_succeeds(cluster, fs, end, stored):
+    fs.pipe_file("/f", b"old")
+    program = f"import sys, gfs.fsspec\nfs = gfs.fsspec.GFSFileSystem('{cluster.master.addr}')\n" \
+              f"file = fs.open('/f', 'wb')\nfile.write(b'new')\n{end}"
+    done = subprocess.run([sys.executable, "-Bc", program],
+                          env={**os.environ, "PYTHONPATH": f"{ROOT}/python"})
+    assert (fs.cat_file("/f"), done.returncode == 0) == (stored, stored == b"new")
+
+
+def test_closing_a_generator_does_not_lose_its_file_silently(fs):
+    def sink():
+        with fs.open("/f", "w") as file:
+            while True:
+                file.write((yield))
+
+    writer = sink()
+    next(writer)
+    with pytest.raises(OSError, match="not stored"):
+        writer.close()
+
+
+@pytest.mark.parametrize("is_append", [True, False])
+def test_get_tells_an_append_from_a_longer_rewrite(fs, folder, is_append):
+    class Changing(Callback):
+        def relative_update(self, inc=1):
+            if fs.size("/f") == 5 * MIB:
+                with fs.client.open("/f", "ab" if is_append else "r+b") as file:
+                    file.write(b"B" * 6 * MIB)
+
+    local = pathlib.Path(folder, "f")
+    fs.pipe_file("/f", b"A" * 5 * MIB)
+    with contextlib.nullcontext() if is_append else pytest.raises(OSError, match="changed while"):
+        fs.get_file("/f", local, callback=Changing())
+    assert local.exists() == is_append
+
+
+@pytest.mark.parametrize("pattern", ["*", "**"])
+def test_the_only_match_of_a_star_keeps_its_name(fs, pattern):
+    for day in "12":
+        fs.makedirs(f"/stage/day={day}")
+        fs.pipe_file(f"/stage/day={day}/part", day.encode())
+        fs.mv(f"/stage/{pattern}", "/table/", recursive=True)
+    assert fs.find("/") == ["/table/day=1/part", "/table/day=2/part"]
+
+
+def test_a_file_stays_open_after_a_loop_over_some_lines(fs):
+    fs.pipe_file("/f", b"head\nrest\n")
+    with fs.open("/f") as file:
+        assert next(iter(file)) == b"head\n" and file.read() == b"rest\n"
+
+
+def test_a_failed_transaction_touches_nothing(fs):
+    with pytest.raises(KeyError), fs.transaction:
+        fs.touch("/_SUCCESS")
+        raise KeyError
+    assert fs.ls("/") == []
+
+
+def test_a_record_is_not_appended_to_plain_bytes(fs):
+    fs.pipe_file("/table.csv", b"a,b\n")
+    with pytest.raises(OSError, match="not a record file"):
+        fs.client.append("/table.csv", b"1,2\n")
+    assert fs.cat_file("/table.csv") == b"a,b\n"
+
+
+@pytest.mark.parametrize("mode, line", [("a", "line"), ("ab", b"line")])
+def test_an_exception_keeps_what_was_appended(fs, mode, line):
+    with pytest.raises(KeyError), fs.open("/log", mode) as file:
+        file.write(line)
+        raise KeyError
+    assert fs.cat_file("/log") == b"line"
+
+
+@pytest.mark.parametrize("command", [["chown", "4321"], ["chown", ":4321"], ["chmod", "4755"]])
+def test_a_copy_belongs_to_its_maker(cluster, fs, command):
+    fs.pipe({"/source": b"data", "/new": b""})
+    cluster.ok(*command, "/source")
+    fs.copy("/source", "/copy")
+    copy, new = fs.info("/copy"), fs.info("/new")
+    assert (copy["uid"], copy["gid"], copy["mode"] & 0o7000) == (new["uid"], new["gid"], 0)
+    assert fs.cat_file("/copy") == b"data"
