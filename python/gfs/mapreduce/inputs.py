@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import importlib
-import posixpath
+import re
 from typing import Any, Iterator
 
 from ..client import Client
@@ -18,7 +18,9 @@ from ..values import Attr, ReplicaState
 BLOCK_BYTES = 4 << 20
 LINE_MAX_BYTES = 64 << 20
 PART_FILES_MAX = 10_000  # small ones that share a part
-_COMPRESSED = {".gz": (b"\x1f\x8b", "gzip"), ".bz2": (b"BZh", "bz2"), ".xz": (b"\xfd7zXZ", "lzma")}
+# Each group is named after the module that unpacks it.
+_BINARY = re.compile(rb"(?P<gzip>\x1f\x8b\x08)|(?P<bz2>BZh[1-9](1AY&SY|\x17rE8P\x90))|(?P<lzma>\xfd7zXZ\0)|"
+                     rb"(?P<zstd>\x28\xb5\x2f\xfd)|(?P<records>GSRC...[\0\1])", re.DOTALL)
 
 
 class InputError(Exception):
@@ -181,8 +183,13 @@ class Records(Format):
 
 def _whole_lines(file: RawFile, begin: int, end: int) -> Iterator[bytes]:
     """Blocks of whole lines: those that begin in [begin, end). A compressed file is all in its first part."""
-    magic, module = _COMPRESSED.get(posixpath.splitext(file.name)[1], (b"", ""))
-    if module and file.pread(len(magic), 0) == magic:
+    magic = _BINARY.match(file.pread(RECORD_HEADER_BYTES, 0))
+    module = magic.lastgroup if magic else None
+    if module == "records":
+        raise InputError(f"{file.name}: a record file, not text; read it with input=Records()")
+    if module == "zstd":
+        raise InputError(f"{file.name}: zstd is not supported; unpack it, or use gzip, bzip2 or xz")
+    if module:
         with importlib.import_module(module).open(file) as text:
             while begin == 0 and (block := text.read(BLOCK_BYTES)):
                 rest = text.readline(LINE_MAX_BYTES)

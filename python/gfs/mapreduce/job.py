@@ -25,6 +25,10 @@ def count(name: str, by: int = 1) -> None:
 
 def text_line(key: Any, value: Any) -> str:
     """The default output: key, tab, value; without a value the key alone."""
+    if isinstance(key, bytes):
+        key = key.decode("utf-8", "surrogateescape")
+    if isinstance(value, bytes):
+        value = value.decode("utf-8", "surrogateescape")
     return f"{key}\n" if value is None else f"{key}\t{value}\n"
 
 

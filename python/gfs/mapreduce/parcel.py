@@ -1,24 +1,29 @@
 """A job as it goes to its workers: one file beside the output, which each of them reads once.
 
-- Functions of the module that defines the job go as they are now, with the values of the global variables
+- The job's functions go as they are now, with the values of the global variables
   that they use (cloudpickle).
-- That module, and those beside it, go as source, and are imported by name where the functions need them. So
+- Their modules, and those beside them, go as source, and are imported by name where the functions need them. So
   their classes are the same ones in every process, and keys and values can be pickled.
 - What is installed on this machine, in site-packages, must be installed there, too.
 """
 
 from __future__ import annotations
 
+import ast
+import contextlib
 import dataclasses
 import functools
+import hashlib
 import importlib.abc
 import importlib.util
+import inspect
 import io
 import pathlib
 import pickle
 import secrets
 import sys
 import sysconfig
+import types
 import typing
 from typing import Any
 
@@ -37,10 +42,10 @@ class Parcel:
         return _opened(client, self.path)
 
 
-@functools.lru_cache(maxsize=4)
+@functools.lru_cache(maxsize=1)  # a process has the modules of one job
 def _opened(client: Client, path: str) -> Any:
     sources, plan = pickle.loads(client.read(path))
-    _sent.add(sources)
+    _sent.use(sources)
     return pickle.loads(plan)
 
 
@@ -51,12 +56,12 @@ class _Sent(importlib.abc.MetaPathFinder, importlib.abc.SourceLoader):
     def __init__(self) -> None:
         self._modules: dict[str, tuple[str, bytes]] = {}
 
-    def add(self, modules: dict[str, tuple[str, bytes]]) -> None:
-        """Any that differs from what an earlier job brought: all are imported anew."""
-        if any(self._modules.get(name) != module for name, module in modules.items()):
-            for name in modules:
+    def use(self, modules: dict[str, tuple[str, bytes]]) -> None:
+        """Replaces those of the previous job."""
+        if modules != self._modules:
+            for name in self._modules | modules:
                 sys.modules.pop(name, None)
-            self._modules |= modules
+            self._modules = modules
         if self not in sys.meta_path:
             sys.meta_path.insert(0, self)
 
@@ -82,6 +87,18 @@ def _is_installed(root: pathlib.Path) -> bool:
         str(root) in (sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"))
 
 
+def _imported_names(source: bytes) -> list[str]:
+    """Those that may be modules, with their packages."""
+    names: list[str] = []
+    with contextlib.suppress(SyntaxError):
+        for node in ast.walk(ast.parse(source)):
+            if isinstance(node, ast.Import):
+                names += (alias.name for alias in node.names)
+            elif isinstance(node, ast.ImportFrom) and node.level == 0:
+                names += (f"{node.module}.{alias.name}" for alias in node.names)
+    return [name.rsplit(".", cut)[0] for name in names for cut in range(name.count(".") + 1)]
+
+
 def _modules_beside(module: Any) -> dict[str, tuple[str, bytes]]:
     """The module and what else was imported from its directory, as `_Sent` wants them."""
     if not getattr(module, "__file__", None):
@@ -96,10 +113,20 @@ def _modules_beside(module: Any) -> dict[str, tuple[str, bytes]]:
         if path.resolve() in (below.with_suffix(".py"), below / "__init__.py") and \
                 name.partition(".")[0] != _OWN:
             found[name] = str(path), path.read_bytes()
-    return {} if _is_installed(root) else found
+    if _is_installed(root):
+        return {}
+    unread = list(found)
+    while unread:  # imports inside functions have not run yet
+        for name in _imported_names(found[unread.pop()][1]):
+            below = root.joinpath(*name.split("."))
+            for path in below / "__init__.py", below.with_suffix(".py"):
+                if name not in found and name not in sys.modules and path.is_file():
+                    found[name] = str(path), path.read_bytes()
+                    unread.append(name)
+    return found
 
 
-def _pickled(job_module: Any, sources: dict, plan: Any) -> bytes:
+def _pickled(modules: list[types.ModuleType], sources: dict, plan: Any) -> bytes:
     import cloudpickle
 
     class Pickler(cloudpickle.CloudPickler):
@@ -112,22 +139,55 @@ def _pickled(job_module: Any, sources: dict, plan: Any) -> bytes:
                 if vars(obj).get("__orig_bases__") == (typing.NamedTuple,):
                     del obj.__orig_bases__  # cloudpickle cannot make such a class anew
             return super().reducer_override(obj)
-    by_value = job_module is not None and job_module.__name__ != "__main__"
-    if by_value:
-        cloudpickle.register_pickle_by_value(job_module)
+    by_value = [module for module in modules if module.__name__ != "__main__"]
+    for module in by_value:
+        cloudpickle.register_pickle_by_value(module)
     try:
         with io.BytesIO() as file:
             Pickler(file).dump(plan)
             return file.getvalue()
     finally:
-        if by_value:
-            cloudpickle.unregister_pickle_by_value(job_module)
+        for module in by_value:
+            cloudpickle.unregister_pickle_by_value(module)
+
+
+def _unwrapped(function: Any) -> Any:
+    while isinstance(function, functools.partial):
+        function = function.func
+    return inspect.unwrap(function) if callable(function) else function
+
+
+def _code_text(code: Any) -> str:
+    if isinstance(code, types.CodeType):
+        return repr((code.co_code, code.co_names, list(map(_code_text, code.co_consts))))
+    return repr(sorted(map(repr, code)) if isinstance(code, frozenset) else code)
+
+
+def code_digest(*functions: Any) -> str:
+    """Changes with their code, and that of the functions of their modules that they call by name."""
+    digest = hashlib.sha256()
+    found = list(map(_unwrapped, functions))
+    for function in found:
+        if not inspect.isfunction(function):
+            digest.update(getattr(function, "__qualname__", type(function).__qualname__).encode())
+            continue
+        digest.update(_code_text(function.__code__).encode())
+        for called in map(function.__globals__.get, function.__code__.co_names):
+            if inspect.isfunction(called) and called.__module__ == function.__module__ and called not in found:
+                found.append(called)
+    return digest.hexdigest()
 
 
 def send(client: Client, plan: Any) -> Parcel:
     """Writes the parcel beside the job's output."""
-    module = sys.modules.get(getattr(plan.job.map, "__module__", None) or "")
-    sources = _modules_beside(module) if module else {}
+    job, sources, modules = plan.job, {}, []
+    for function in job.map, job.reduce, job.combine, job.fold, job.output, job.input:
+        module = sys.modules.get(getattr(_unwrapped(function), "__module__", None) or "")
+        if module is not None and module not in modules and module.__name__.partition(".")[0] != _OWN:
+            beside = _modules_beside(module)
+            sources |= beside
+            if beside or (function is job.map and module.__name__ not in sys.stdlib_module_names):
+                modules.append(module)
     path = f"{plan.output}/.job/parcel-{secrets.token_hex(4)}"  # another one for each --resume
-    client.write(path, pickle.dumps((sources, _pickled(module, sources, plan))))
+    client.write(path, pickle.dumps((sources, _pickled(modules, sources, plan))))
     return Parcel(plan.master, path)

@@ -58,6 +58,8 @@ class LocalPool:
             self._ended.append((ticket, function(task)))
         except Exception as error:
             self._ended.append((ticket, error))
+        except SystemExit:
+            self._ended.append((ticket, RuntimeError("a function of the job called sys.exit")))
         return ticket
 
     def ended(self, timeout_s: float) -> list[tuple[int, Any]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import os
 import pickle
@@ -11,8 +12,9 @@ from typing import Any, Callable
 from ..client import Client, connect
 from ..values import Attr
 from .driver import Driver, JobError, Report
-from .inputs import cut, file_state
+from .inputs import cut, file_state, input_files
 from .job import Job
+from .parcel import code_digest
 from .pools import DaskPool, LocalPool
 from .status import StatusPage
 from .tasks import Plan, sample_cuts
@@ -39,11 +41,14 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
             f"{plan.reducers} reduce tasks")
         pool: Any = LocalPool(client.master) if local else DaskPool(client.master, scheduler, workers)
         try:
-            if not resume:
+            if resume:
+                _name_new_input(client, plan, say)
+                plan = _drop_outdated_results(client, plan, job, say)
+            else:
                 client.mkdir(output, parents=True)
                 client.mkdir(f"{output}/.job")  # fails if another driver was quicker
-                client.write(plan.id_path, b"")
-                client.write(f"{output}/.job/plan", pickle.dumps(plan))
+                _hide(client, f"{output}/.job")
+                _store(client, plan)
             plan = dataclasses.replace(plan, master=client.master, job=job)
             driver = Driver(client, plan, pool, sent=pool.send(client, plan), skip_records=job.skip_records,
                             backups=backups, say=say)
@@ -61,6 +66,47 @@ def run(job: Job, inputs: str | list[str], output: str, *, master: str | None = 
         except PermissionError as error:  # as in a write-once directory
             say(f"the intermediate files stay: {error.strerror}")
         return report
+
+
+def _code_of(job: Job) -> tuple[str, str]:
+    """Without reduce tasks, the map tasks write the output."""
+    last = code_digest(job.reduce, job.output)
+    return code_digest(job.map, job.combine, job.fold, job.input) + ("" if job.reducers else last), last
+
+
+def _hide(client: Client, path: str) -> None:
+    """Map output shows the input. Workers write there, so those who cannot need no access."""
+    mode = client.stat(path).mode
+    client.chmod(path, mode & (0o7700 | (0o070 if mode & 0o020 else 0) | (0o007 if mode & 0o002 else 0)))
+
+
+def _store(client: Client, plan: Plan) -> None:
+    client.write(plan.id_path, b"")
+    client.write(f"{plan.output}/.job/plan", pickle.dumps(plan))
+
+
+def _name_new_input(client: Client, plan: Plan, say: Callable[[str], None]) -> None:
+    planned = {piece.state[0] for part in plan.parts for piece in part.pieces}
+    for path, attr in input_files(client, list(filter(client.exists, plan.inputs))):
+        if attr.size_bytes > 0 and attr.inode not in planned and not path.startswith(f"{plan.output}/"):
+            say(f"left out, because the job began without it: {path}")
+
+
+def _drop_outdated_results(client: Client, plan: Plan, job: Job, say: Callable[[str], None]) -> Plan:
+    """Those of functions that have changed. The new id stops tasks that still run the old ones."""
+    code = _code_of(job)
+    if plan.code in ((), code):
+        return plan
+    paths = [plan.id_path, *map(plan.part_path, range(plan.reducers or len(plan.parts)))]
+    if code[0] != plan.code[0]:
+        paths += [*map(plan.runs_path, range(len(plan.parts))), f"{plan.output}/.job/counters"]
+    say(f"the job's code has changed: {'reduce' if code[0] == plan.code[0] else 'all'} tasks run again")
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError):
+            client.unlink_now(path)
+    plan = dataclasses.replace(plan, id=secrets.token_hex(8), code=code)
+    _store(client, plan)
+    return plan
 
 
 def _planned(client: Client, job: Job, inputs: list[str], output: str, resume: bool) -> Plan:
@@ -81,9 +127,9 @@ def _planned(client: Client, job: Job, inputs: list[str], output: str, resume: b
         for piece, attr in zip(pieces, client.stat_many(piece.path for piece in pieces)):
             if isinstance(attr, Attr) and file_state(attr) != piece.state:  # one that is gone may be done
                 raise JobError(f"{piece.path} was changed since the job began: remove {output}, and run it again")
-        return plan
+        return dataclasses.replace(plan, output=output)  # it may have been moved
     if client.exists(output):
         raise JobError(f"{output} exists: remove it, name another one, or go on with --resume")
     parts = cut(client, inputs)
     cuts = sample_cuts(client, job, parts, job.reducers) if job.total_order and job.reducers > 1 else None
-    return Plan(output, parts, job.reducers, cuts, tuple(inputs), id=secrets.token_hex(8))
+    return Plan(output, parts, job.reducers, cuts, tuple(inputs), id=secrets.token_hex(8), code=_code_of(job))

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import copy
 import dataclasses
 import datetime
 import enum
@@ -50,6 +51,7 @@ class Plan:
     master: str = ""
     job: Job | None = None
     id: str = ""  # names a file in .job; "": the job was begun by release 0.5.0 or before
+    code: tuple[str, ...] = ()  # digests of what the map tasks run, and the reduce tasks
 
     def runs_path(self, task: int) -> str:
         return f"{self.output}/.job/map-{task:05}"
@@ -238,9 +240,23 @@ def _batches(client: Client, job: Job, task: Task, watch: _Watch) -> Iterator[tu
         raise ReadError(getattr(error, "strerror", None) or repr(error)) from error
 
 
+_IMMUTABLE = frozenset({str, bytes, int, float, bool, type(None)})
+
+
+def _own(value: Any) -> Any:
+    """A copy, because functions may reuse what they have yielded, and change what they are given."""
+    kind = type(value)
+    if kind in _IMMUTABLE or (kind is tuple and _IMMUTABLE.issuperset(map(type, value))):
+        return value
+    try:
+        return copy.deepcopy(value)
+    except TypeError:  # it cannot be pickled either, which is reported if it has to be
+        return value
+
+
 class _Mapped:
-    """The pairs that the map function gives; BadRecord tells on which record it failed. Between two pairs no
-    code of ours runs: that would take as long as many a map function."""
+    """The pairs that the map function gives; BadRecord tells on which record it failed. Between two plain pairs
+    no function of ours runs: that would take as long as many a map function."""
 
     def __init__(self, task: Task, done: Done, function: Callable, batches: Iterator[tuple[str, list]]):
         self.ended = False  # there are no more
@@ -281,20 +297,24 @@ class _Mapped:
     def take(self, most: int) -> list:
         """The next pairs; none at the end."""
         with self._blamed():
-            return list(itertools.islice(self._pairs, most))
+            return [(key if type(key) in _IMMUTABLE else _own(key),
+                     value if type(value) in _IMMUTABLE else _own(value))
+                    for key, value in itertools.islice(self._pairs, most)]
 
     def grouped(self, most: int) -> dict[Any, list]:
         """The values of the next pairs by their keys."""
         groups: dict[Any, list] = defaultdict(list)
         with self._blamed():
             for key, value in itertools.islice(self._pairs, most):
-                groups[key].append(value)
+                groups[key].append(value if type(value) in _IMMUTABLE else _own(value))
         return groups
 
     def fold(self, values: dict, function: Callable[[Any, Any], Any], most: int) -> None:
         """Adds the next pairs to `values`, by their keys."""
         with self._blamed():
             for key, value in itertools.islice(self._pairs, most):
+                if type(value) not in _IMMUTABLE:
+                    value = _own(value)
                 values[key] = function(values[key], value) if key in values else value
 
 
@@ -350,7 +370,10 @@ def _combined(job: Job, mapped: _Mapped) -> Iterator[list]:
         kept = []
         try:
             for key, values in groups.items():
-                kept += job.combine(key, iter(values)) if len(values) > 1 else ((key, values[0]),)
+                if len(values) > 1:
+                    kept += ((same, _own(value)) for same, value in job.combine(key, iter(values)))
+                else:
+                    kept.append((key, values[0]))
         except Exception as error:
             raise _bad_record(None, "combine", key, error) from None
         if len(kept) > SORT_PAIRS // 2:
@@ -363,6 +386,8 @@ def _key_text(key: Any) -> str:
     """Equal for equal keys, in every process. So all objects of a class that we do not know share one text."""
     if isinstance(key, str):
         return key
+    if type(key).__module__ == "numpy" and hasattr(key, "item"):
+        return _key_text((key.astype(f"{key.dtype.kind}8[us]") if key.dtype.kind in "mM" else key).item())
     if isinstance(key, numbers.Number):
         return str(hash(key)) if key == key else "nan"
     if isinstance(key, (tuple, list)):
@@ -373,8 +398,12 @@ def _key_text(key: Any) -> str:
         return _key_text([getattr(key, field.name) for field in dataclasses.fields(key) if field.compare])
     if isinstance(key, datetime.datetime) and key.tzinfo:
         return str(round(key.timestamp()))
+    if isinstance(key, datetime.date):  # in NumPy, a day equals its midnight
+        return str(key.timetuple()[:6])
+    if isinstance(key, datetime.timedelta):
+        return f"{key.days} {key.seconds}"
     is_standard = type(key).__module__.partition(".")[0] in sys.stdlib_module_names
-    return str(key) if is_standard or isinstance(key, (datetime.date, enum.Enum)) else ""
+    return str(key) if is_standard or isinstance(key, enum.Enum) else ""
 
 
 def partitioner(plan: Plan) -> Callable[[Any], int]:
@@ -387,9 +416,13 @@ def partitioner(plan: Plan) -> Callable[[Any], int]:
     text_of = _key_text if plan.id else repr  # a job that is resumed keeps its partitions
 
     def hashed(key: Any) -> int:
-        data = key if isinstance(key, bytes) else \
-            (key if isinstance(key, str) else text_of(key)).encode("utf-8", "surrogateescape")
-        return zlib.crc32(data) % count
+        if isinstance(key, bytes):
+            return zlib.crc32(key) % count
+        text = key if isinstance(key, str) else text_of(key)
+        try:
+            return zlib.crc32(text.encode("utf-8", "surrogateescape")) % count
+        except UnicodeEncodeError:  # half a surrogate pair
+            return 0
     return hashed
 
 
@@ -405,17 +438,19 @@ def _reduce(client: Client, job: Job, task: Task) -> None:
     _write(client, plan, path, pairs, watch)
 
 
+def _formatted(job: Job, pair: Any) -> Any:
+    try:
+        key, value = pair
+        return job.output(key, value)
+    except Exception as error:
+        raise _bad_record(None, "output", pair, error) from None
+
+
 def _write(client: Client, plan: Plan, path: str, pairs: Iterator, watch: _Watch) -> None:
     """The output file of a task."""
     job = plan.job
     with _result(client, plan, path, job.goal) as file:
-        while some := list(itertools.islice(pairs, WRITE_PAIRS)):
-            batch: list = []
-            try:
-                for key, value in some:
-                    batch.append(job.output(key, value))
-            except Exception as error:
-                raise _bad_record(None, "output", some[len(batch)], error) from None
+        while batch := [_formatted(job, pair) for pair in itertools.islice(pairs, WRITE_PAIRS)]:
             if isinstance(batch[0], str):
                 file.write("".join(batch).encode("utf-8", "surrogateescape"))
             else:
