@@ -413,3 +413,24 @@ def test_a_restore_tells_a_receiver_to_list_again(tmp_path):
         master.args = args
         master.start()
         wait_until(lambda: is_told(receiver), "it is told", 60)
+
+
+def test_a_directory_that_an_escaped_one_hides_has_no_objects(site, bucket):
+    site.ok("ln", "-s", "nowhere", f"{bucket.top}/a")
+    bucket.put("a/k")
+    site.ok("rm", f"{bucket.top}/a")
+    for command in ["put", "-", "@/a/k"], ["rm", "@/a/k"], ["put", "-", "@/a/b/c"]:
+        site.ok("mkdir", "-p", f"{bucket.top}/a/b")
+        site.ok(*(word.replace("@", bucket.top) for word in command), stdin=b"hidden")
+        bucket.put(unique("mark"))
+        bucket.check()
+
+
+def test_a_file_that_is_rewritten_at_once_is_announced_whole(site, bucket):
+    for _ in range(20):
+        with open(site.files(bucket.top) / "f", "wb") as file:
+            file.write(bytes(100))
+    bucket.put("mark")
+    bucket.check()
+    assert {record["s3"]["object"]["size"] for message in bucket.receiver.messages
+            for record in message.get("Records", [])} == {100, 4}

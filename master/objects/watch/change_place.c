@@ -80,6 +80,42 @@ bool change_is_watched_inside(const struct namespace *ns, const struct inode *di
     return true;
 }
 
+const struct dentry *change_next_name(const struct namespace *ns, const struct inode *inode,
+                                      uint32_t *inout_at)
+{
+    while (inode != NULL &&
+           *inout_at < min_u64(inode_dentry_count(ns, inode), CHANGE_NAMES_SEARCHED_MAX)) {
+        const struct dentry *dentry = inode_dentry_at(ns, inode, (*inout_at)++);
+        if (change_is_watched(ns, dentry)) {
+            return dentry;
+        }
+    }
+    return NULL;
+}
+
+bool change_has_watched_name(const struct namespace *ns, const struct inode *inode)
+{
+    return inode_dentry_count(ns, inode) > CHANGE_NAMES_SEARCHED_MAX ||
+           change_next_name(ns, inode, &(uint32_t){0}) != NULL;
+}
+
+bool change_is_hidden(const struct namespace *ns, const char *path)
+{
+    struct path above;
+    struct path_name name;
+    const struct inode *dir = inode_find(ns, NS_ROOT_INODE);
+    path_init_target(&above, path, (size_t)(strrchr(path, '/') - path));
+    while (dir != NULL && dir->is_dir && path_next(&above, &name)) {
+        if (key_form_of(name) == KEY_PLAIN &&
+            key_find_escaped(ns, dir, KEY_DIR, name, NULL, NULL) != NULL) {
+            return true;
+        }
+        const struct dentry *next = entries_lookup(ns, dir, &name);
+        dir = next != NULL ? dentry_inode(ns, next) : NULL;
+    }
+    return false;
+}
+
 bool change_is_escaped(const char *path)
 {
     return strncmp(strrchr(path, '/') + 1, ESCAPE, strlen(ESCAPE)) == 0;

@@ -53,6 +53,14 @@ bool change_is_above_watched(const struct namespace *ns, const struct dentry *de
 /* As change_is_watched, for the contents of a directory in the tree `top`, whose parent is
  * or was watched. */
 bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir, uint64_t top);
+#define CHANGE_NAMES_SEARCHED_MAX 65000U /* of one inode */
+/* Iterates over the inode's watched names. *inout_at starts at 0. */
+const struct dentry *change_next_name(const struct namespace *ns, const struct inode *inode,
+                                      uint32_t *inout_at);
+/* Whether an event about the inode's data or attributes may have a reader. */
+bool change_has_watched_name(const struct namespace *ns, const struct inode *inode);
+/* Whether keys lead past a directory on the path, because it has an escaped twin. */
+bool change_is_hidden(const struct namespace *ns, const char *path);
 /* Whether the last name of the path is the escaped one of a key. */
 bool change_is_escaped(const char *path);
 /* The regular file beside that path with the other name of the same key; NULL: there is none. */

@@ -7,7 +7,6 @@
 #include "master/objects/buckets/buckets.h"
 
 #define NAMES_MAX    2000U    /* of a file, that get an event when it changes */
-#define SEARCHED_MAX 65000U   /* of its names, among which these are sought */
 #define PENDING_MAX  1000000U /* further files get an event for each commit */
 #define EXPIRE_SLICE 1000U
 #define QUIET_MS     500
@@ -146,26 +145,6 @@ static struct change_note *add_note(struct recorder *recorder, struct change_not
     return note;
 }
 
-/* Iterates over the inode's watched names. *inout_at starts at 0. */
-static const struct dentry *next_name(const struct namespace *ns, const struct inode *inode,
-                                      uint32_t *inout_at)
-{
-    while (inode != NULL && *inout_at < min_u64(inode_dentry_count(ns, inode), SEARCHED_MAX)) {
-        const struct dentry *dentry = inode_dentry_at(ns, inode, (*inout_at)++);
-        if (change_is_watched(ns, dentry)) {
-            return dentry;
-        }
-    }
-    return NULL;
-}
-
-/* Whether an event about the inode's data or attributes may have a reader. */
-static bool has_watched_name(const struct namespace *ns, const struct inode *inode)
-{
-    return inode_dentry_count(ns, inode) > SEARCHED_MAX ||
-           next_name(ns, inode, &(uint32_t){0}) != NULL;
-}
-
 static void note_attributes(struct recorder *recorder, struct change_note draft,
                             const struct dentry *dentry, bool sets_permissions)
 {
@@ -173,7 +152,7 @@ static void note_attributes(struct recorder *recorder, struct change_note draft,
     const struct inode *inode = dentry_inode(ns, dentry);
     struct change_note *last = recorder->notes != NULL ? recorder->notes->prev : NULL;
     draft.is_requested = sets_permissions || draft.actor.sets_attributes;
-    draft.event.is_above = !has_watched_name(ns, inode);
+    draft.event.is_above = !change_has_watched_name(ns, inode);
     if (draft.event.is_above && !(sets_permissions && change_is_above_watched(ns, dentry))) {
         return;
     }
@@ -224,6 +203,11 @@ void recorder_note(struct recorder *recorder, enum ns_activity activity,
                                .has_entries = ns_is_populated(inode),
                                .actor = *actor};
     note.event.is_side_effect = actor->changes_versions;
+    /* A close makes no journal entry, so its event may share one with the next writer's change. */
+    struct change_pending *pending = find_pending(recorder, inode->id);
+    if (pending != NULL && note.what == NOTE_WRITTEN) {
+        pending->is_complete = false;
+    }
     if (note.what == NOTE_ATTRIBUTES) {
         note_attributes(recorder, note, dentry, activity == NS_PERMISSIONS_CHANGING);
     } else if (activity == NS_EVENTS_BEGUN) {
@@ -231,7 +215,7 @@ void recorder_note(struct recorder *recorder, enum ns_activity activity,
             note_incomplete(recorder, note, dentry, false);
         }
     } else if (note.what == NOTE_WRITTEN
-                   ? has_watched_name(ns, inode)
+                   ? change_has_watched_name(ns, inode)
                    : change_is_watched(ns, dentry) ||
                          (note.what != NOTE_OTHER && change_is_name_watched(ns, dentry))) {
         add_note(recorder, note, note.what == NOTE_WRITTEN ? NULL : dentry);
@@ -280,7 +264,9 @@ void recorder_note_version(struct recorder *recorder, const struct ns_resolved *
 
 void recorder_complete(struct recorder *recorder, const struct inode *file)
 {
-    if (find_pending(recorder, file->id) != NULL) {
+    struct change_pending *pending = find_pending(recorder, file->id);
+    if (pending != NULL) {
+        pending->is_complete = true;
         add_note(recorder,
                  (struct change_note){.what = NOTE_CLOSED, .event = event_of(file, KIND(MODIFIED))},
                  NULL);
@@ -326,6 +312,8 @@ static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct chang
     char path[GFS_PATH_MAX_BYTES + 1];
     change_place_fill(place, &event);
     bool is_escaped = change_is_escaped(event.path);
+    event.is_side_effect |=
+        event.format == NS_FORMAT_REGULAR && change_is_hidden(flush->recorder->ns, event.path);
     const struct inode *twin = event.format == NS_FORMAT_REGULAR && event.inode != 0 &&
                                        !event.is_side_effect && (is_escaped || is_departure(&event))
                                    ? change_find_twin(flush->recorder->ns, event.path, path)
@@ -348,14 +336,14 @@ static void emit_for_names(const struct flush *flush, const struct inode *inode,
     struct change_place place;
     uint32_t at = 0;
     const struct dentry *name = NULL;
-    for (uint32_t count = 0; count < NAMES_MAX && (name = next_name(ns, inode, &at)) != NULL;
+    for (uint32_t count = 0; count < NAMES_MAX && (name = change_next_name(ns, inode, &at)) != NULL;
          count++) {
         event.is_versioned = ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL;
         change_place_init(&place, ns, name);
         emit(flush, event, &place, actor, true);
     }
-    if (inode_dentry_count(ns, inode) > SEARCHED_MAX ||
-        next_name(ns, inode, &at) != NULL) { /* the others may be anywhere */
+    if (inode_dentry_count(ns, inode) > CHANGE_NAMES_SEARCHED_MAX ||
+        change_next_name(ns, inode, &at) != NULL) { /* the others may be anywhere */
         event = event_of(inode_find(ns, NS_ROOT_INODE), KIND(MODIFIED));
         event.path = (char *)"/";
         event.is_incomplete = event.is_above = event.is_side_effect = true;
@@ -498,7 +486,7 @@ static bool has_other_identity(const struct namespace *ns, const struct inode *f
                                const struct object_identity *before)
 {
     const struct object_identity now = ns_identify(ns, file);
-    const struct dentry *name = next_name(ns, file, &(uint32_t){0});
+    const struct dentry *name = change_next_name(ns, file, &(uint32_t){0});
     return now.size_bytes != before->size_bytes || strcmp(now.etag, before->etag) != 0 ||
            (version_id_compare(now.id, before->id) != 0 && name != NULL &&
             ns_versioned_bucket(ns, ns_dentry_dir(ns, name)) != NULL);
@@ -571,7 +559,7 @@ void recorder_flush(struct recorder *recorder, const struct change_batch *batch)
             emit(&flush, note->event, note->place, &note->actor, false);
         } else if (note->what != NOTE_CLOSED) {
             flush_inode(&flush, note);
-        } else if (pending != NULL) {
+        } else if (pending != NULL && pending->is_complete) {
             complete(&flush, pending);
         }
     }

@@ -38,6 +38,7 @@ struct change_actor {
 struct change_pending {
     uint64_t inode;
     bool is_new;
+    bool is_complete; /* by recorder_complete, and not written since */
     int64_t since_ms, written_ms;
     struct change_client writer;
     UT_hash_handle hh;
