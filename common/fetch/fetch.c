@@ -179,6 +179,7 @@ static CURLcode perform(struct fetch *fetch, const struct fetch_request *request
         SET(POSTFIELDS, body);
     }
     code = code == CURLE_OK ? curl.easy_perform(fetch->handle) : code;
+    fetch->has_timed_out = code == CURLE_OPERATION_TIMEDOUT;
     fetch->has_connected =
         curl.easy_getinfo(fetch->handle, CURLINFO_REQUEST_SIZE, &sent_bytes) == CURLE_OK &&
         sent_bytes > 0;
@@ -221,10 +222,16 @@ bool fetch_send(struct fetch *fetch, const struct fetch_request *request)
     return fetch->status / 100 == 2;
 }
 
-void fetch_release(struct fetch *fetch)
+void fetch_close(struct fetch *fetch)
 {
     if (fetch->handle != NULL) {
         curl.easy_cleanup(fetch->handle);
+        fetch->handle = NULL;
     }
+}
+
+void fetch_release(struct fetch *fetch)
+{
+    fetch_close(fetch);
     free(fetch->body);
 }

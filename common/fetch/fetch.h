@@ -37,7 +37,7 @@ struct fetch {
     void *handle;
     /* Of the last request. */
     long status; /* 0: there was no response */
-    bool has_connected;
+    bool has_connected, has_timed_out;
     char *body; /* with a NUL; cut at FETCH_BODY_MAX_BYTES; NULL: empty */
     size_t len_bytes;
     char error[FETCH_ERROR_BYTES];
@@ -47,6 +47,8 @@ struct fetch {
 const char *fetch_check(const char *url, const char *ca, bool needs_tls);
 /* False unless the status is 2xx. */
 bool fetch_send(struct fetch *fetch, const struct fetch_request *request);
+/* Ends its connection; the next request makes another. */
+void fetch_close(struct fetch *fetch);
 void fetch_release(struct fetch *fetch);
 
 /* ---- oidc.c ---- */

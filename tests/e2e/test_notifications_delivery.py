@@ -130,6 +130,15 @@ def test_a_large_tree_has_an_event_for_each_file(site, hook):
     assert hook.index(listed) == {}
 
 
+def test_a_large_tree_without_events_leaves_without_any(site, hook):
+    tree = site.large_tree()
+    site.ok("policy", "set", tree, "events=off")
+    site.ok("mv", tree, f"{hook.top}/quiet")
+    site.ok("mv", f"{hook.top}/quiet", tree)
+    hook.put("mark")
+    assert brief(hook.drain()) == ["ObjectCreated:Put mark"]
+
+
 def test_a_tree_may_change_while_its_events_wait(site, hook):
     """The first tree fills the backlog, so the walk of the second has yet to begin."""
     site.ok("mv", site.large_tree(), f"{hook.top}/old")
@@ -138,6 +147,7 @@ def test_a_tree_may_change_while_its_events_wait(site, hook):
     site.ok("mv", site.large_tree(), f"{hook.top}/first")
     wait_until(lambda: hook.info()["backlog"] >= 2000, "the backlog is full")
     site.ok("mv", f"{hook.top}/old", away)
+    site.ok("policy", "set", away, "events=off")
     site.ok("rm", f"{away}/9/1")
     site.ok("mv", f"{away}/9/2", f"{away}/9/3")
     site.ok("mv", f"{away}/8", unique("/further"))
@@ -218,6 +228,24 @@ class Choosy(Hook):
 
     def answer(self, request, body):
         return (403, None) if b"us-east-1" in body else super().answer(request, body)
+
+
+class SerialHook(Hook):
+    """It serves one connection at a time, until the gateway closes it."""
+
+    def process_request(self, request, address):
+        threading.Thread(target=self.serve_in_turn, args=(request, address), daemon=True).start()
+
+    def serve_in_turn(self, request, address, turn=threading.Lock()):
+        with turn:
+            self.process_request_thread(request, address)
+
+
+def test_a_receiver_may_serve_one_connection_at_a_time(site):
+    with subscribed(site, SerialHook) as hook:
+        for key in "abcdefgh":
+            hook.put(key)
+        assert hook.index() == hook.listing()
 
 
 def test_another_gateway_takes_over_from_one_that_keeps_failing(site):

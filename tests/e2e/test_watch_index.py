@@ -298,6 +298,16 @@ def test_only_a_reader_of_the_file_gets_its_etag(site, tree):
         True, False]
 
 
+@pytest.mark.parametrize("then", ["mv @/in/f @/private/f; chmod 644 @/private/f",
+                                  "truncate 0 @/in/f; chmod 644 @/in/f"])
+def test_an_old_event_has_no_etag_of_what_its_reader_never_could_read(site, tree, then):
+    tree.run("mkdir @/private; chmod 700 @/private; put - @/private/f; chmod 600 @/private/f")
+    tree.run(f"mv @/private/f @/in/f; {then}")
+    [first, *_] = (one for one in map(json.loads, watch(site, tree.watched, "oldest"))
+                   if one["path"].endswith("/in/f"))
+    assert first["size"] == 4 and not first.get("etag")
+
+
 def test_the_last_event_of_a_copy_names_its_version(site, bucket):
     bucket.s3.put_bucket_versioning(Bucket=bucket.name,
                                     VersioningConfiguration={"Status": "Enabled"})

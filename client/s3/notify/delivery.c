@@ -11,9 +11,10 @@
 #define SENDERS        8U
 #define CLAIM_POLL_MS  2000U
 #define EVENT_POLL_MS  100U
-#define BACKOFF_MAX_MS 10000U /* less than a claim lasts */
-#define GIVE_WAY_MS    3000U  /* of failures, after which another gateway may try */
-#define PAGE_MS        3000U  /* after which no further request begins */
+#define BACKOFF_MAX_MS 10000U  /* less than a claim lasts */
+#define GIVE_WAY_MS    3000U   /* of failures, after which another gateway may try */
+#define SERIAL_MS      600000U /* after a time-out, in which there is one connection at a time */
+#define PAGE_MS        3000U   /* after which no further request begins */
 
 _Static_assert(PAGE_MS + FETCH_TIMEOUT_MS < WEBHOOK_CLAIM_MS, "requests end before the claim does");
 
@@ -30,6 +31,7 @@ struct worker {
     Gfs__WebhookPullRequest pull;
     Gfs__WebhookPullReply *page;
     uint64_t until_ms, failing_since_ms, next_loss_notice_ms;
+    uint64_t serial_until_ms;
     struct fetch notice;
     char *authorization;
     char error[FETCH_ERROR_BYTES];
@@ -92,7 +94,11 @@ static bool post(const struct worker *worker, struct fetch *fetch, const char *j
                                           .json = json,
                                           .cancels = &worker->delivery->is_stopping,
                                           .ignores_body = true};
-    return fetch_send(fetch, &request);
+    bool is_accepted = fetch_send(fetch, &request);
+    if (fetch == &worker->notice || worker->serial_until_ms != 0) {
+        fetch_close(fetch);
+    }
+    return is_accepted;
 }
 
 /* False: it was not accepted, or there was no time to send it. */
@@ -126,21 +132,40 @@ static void post_notice(struct worker *worker, const char *name, const char *mor
     (void)post(worker, &worker->notice, json);
 }
 
-static void *send_events(void *arg)
+/* only: NULL for all senders, in the order of the events. */
+static void send_in_order(struct worker *worker, const struct sender *only)
 {
-    struct sender *sender = arg;
-    struct worker *worker = sender->worker;
     for (size_t i = 0; i < worker->page->n_events; i++) {
         const Gfs__ChangeEvent *event = worker->page->events[i];
         struct message message;
-        if (event->number > sender->delivered && sender_of(worker, event, &message) == sender) {
-            if (!post_event(sender, event, &message)) {
-                break;
-            }
-            sender->delivered = event->number;
+        struct sender *sender = sender_of(worker, event, &message);
+        if (sender != NULL && (only == NULL || sender == only) && sender->has_work &&
+            event->number > sender->delivered) {
+            sender->has_work = post_event(sender, event, &message);
+            sender->delivered = sender->has_work ? event->number : sender->delivered;
         }
     }
+}
+
+static void *send_events(void *arg)
+{
+    const struct sender *sender = arg;
+    send_in_order(sender->worker, sender);
     return NULL;
+}
+
+/* Parallel requests may have queued at a receiver with one worker, or behind an idle connection. */
+static void choose_pace(struct worker *worker, bool has_timed_out)
+{
+    uint64_t now_ms = clock_now_us() / 1000;
+    if (has_timed_out) {
+        worker->serial_until_ms = now_ms + SERIAL_MS;
+        for (size_t i = 0; i < SENDERS; i++) {
+            fetch_close(&worker->senders[i].fetch);
+        }
+    } else if (now_ms >= worker->serial_until_ms) {
+        worker->serial_until_ms = 0;
+    }
 }
 
 /* Advances the cursor over what was delivered, and finds the senders with work. False: none. */
@@ -180,22 +205,27 @@ static bool gives_way(struct worker *worker, const struct sender *failed)
 static bool send_page(struct worker *worker)
 {
     const struct sender *failed = NULL;
+    bool has_timed_out = false;
     (void)review(worker);
     for (struct sender *sender = worker->senders; sender < worker->senders + SENDERS; sender++) {
         sender->worker = worker;
         sender->has_failed = false;
-        sender->has_thread =
-            sender->has_work && thread_start_masked(send_events, sender, &sender->thread) == 0;
+        sender->has_thread = sender->has_work && worker->serial_until_ms == 0 &&
+                             thread_start_masked(send_events, sender, &sender->thread) == 0;
     }
     for (struct sender *sender = worker->senders; sender < worker->senders + SENDERS; sender++) {
         if (sender->has_thread) {
             pthread_join(sender->thread, NULL);
-        } else if (sender->has_work) {
-            send_events(sender);
+            sender->has_work = false;
         }
+    }
+    send_in_order(worker, NULL);
+    for (struct sender *sender = worker->senders; sender < worker->senders + SENDERS; sender++) {
         sender->has_work = false;
         failed = sender->has_failed ? sender : failed;
+        has_timed_out |= sender->has_failed && sender->fetch.has_timed_out;
     }
+    choose_pace(worker, has_timed_out);
     worker->page->more |= review(worker);
     worker->pull.gives_way = gives_way(worker, failed);
     const char *error = failed != NULL ? failed->fetch.error : NULL;

@@ -66,18 +66,19 @@ bool change_is_above_watched(const struct namespace *ns, const struct dentry *de
     return inode->is_dir && is_listed(ns, dentry) && ns_may_have_events_below(ns, inode);
 }
 
-bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir, uint64_t top)
+const struct inode *change_unwatched_by(const struct namespace *ns, const struct inode *dir,
+                                        uint64_t top)
 {
     struct policy_value policy;
     for (; dir != NULL; dir = dir->id != top ? inode_parent(ns, dir) : NULL) {
         if (dir->id != top && is_bucket_storage(ns, inode_dentry(ns, dir))) {
-            return false;
+            return dir;
         }
         if (dir->has_policy && ns_policy(ns, dir, POLICY_EVENTS, &policy) && policy.from == dir) {
-            return policy.value != 0;
+            return policy.value != 0 ? NULL : dir;
         }
     }
-    return true;
+    return NULL;
 }
 
 const struct dentry *change_next_name(const struct namespace *ns, const struct inode *inode,
@@ -386,6 +387,17 @@ uint64_t change_view(const struct change_reader *reader)
     return (uint64_t)(crc32c(0, reader->path, reader->path_bytes) | 1) << 32 | of_ids;
 }
 
+/* An ETag may be a digest of the data, and the file's present mode says nothing about other
+ * contents, or another directory. Its owner could have given itself access. */
+static bool is_still_shown(const struct change_reader *reader, const Gfs__ChangeEvent *event,
+                           const struct inode *file)
+{
+    struct inode *named = NULL;
+    return inode_owner(reader->ns, file)->uid == reader->user->ids->uid ||
+           (ns_lookup(reader->ns, event->path, strlen(event->path), &named) == GFS_OK &&
+            named == file && strcmp(ns_identify(reader->ns, file).etag, event->etag) == 0);
+}
+
 bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_event)
 {
     Gfs__ChangeEvent *event = inout_event;
@@ -415,7 +427,7 @@ bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_eve
     hide_if_closed(reader, event);
     const struct inode *file = event->etag[0] != '\0' ? inode_find(reader->ns, event->inode) : NULL;
     bool can_read = file != NULL && ns_may(reader->ns, reader->user, file, MAY_READ);
-    if (!can_read && !reader->sees_all_etags) { /* it may be a digest of the data */
+    if (!reader->sees_all_etags && !(can_read && is_still_shown(reader, event, file))) {
         event->etag = (char *)"";
     }
     if (!change_could_read(event, reader->user) || (file != NULL && !can_read)) {

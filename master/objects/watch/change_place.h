@@ -50,9 +50,10 @@ bool change_is_bucket_storage(const struct namespace *ns, const struct inode *di
                               struct path_name name);
 /* Whether it is a directory at or below which a policy may turn events on. */
 bool change_is_above_watched(const struct namespace *ns, const struct dentry *dentry);
-/* As change_is_watched, for the contents of a directory in the tree `top`, whose parent is
- * or was watched. */
-bool change_is_watched_inside(const struct namespace *ns, const struct inode *dir, uint64_t top);
+/* For the contents of a directory in the tree `top`, whose parent is or was watched: the directory
+ * that denies them events. NULL: they are watched. */
+const struct inode *change_unwatched_by(const struct namespace *ns, const struct inode *dir,
+                                        uint64_t top);
 #define CHANGE_NAMES_SEARCHED_MAX 65000U /* of one inode */
 /* Iterates over the inode's watched names. *inout_at starts at 0. */
 const struct dentry *change_next_name(const struct namespace *ns, const struct inode *inode,

@@ -398,7 +398,7 @@ static void emit_for_tree(const struct flush *flush, const struct change_note *n
     struct ns_entry entry = {0};
     size_t count = 0;
     bool more = dir != NULL && !here.is_cut;
-    bool is_inside = more && change_is_watched_inside(ns, dir, note->event.inode);
+    bool is_inside = more && change_unwatched_by(ns, dir, note->event.inode) == NULL;
     if (is_watched && !is_departure(&event)) {
         emit_for_name(flush, note, event);
     }

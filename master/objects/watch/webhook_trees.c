@@ -160,6 +160,10 @@ void webhook_trees_add(const struct tree_step *step, const Gfs__WebhookTree *tre
 {
     Gfs__Webhook *record = step->record;
     size_t capacity = record->n_trees;
+    const struct inode *top = inode_find(step->ns, tree->event->inode);
+    if (top != NULL && top->is_dir && change_unwatched_by(step->ns, top, top->id) != NULL) {
+        return;
+    }
     if (gfs__webhook__get_packed_size(record) + gfs__webhook_tree__get_packed_size(tree) >
             TREES_MAX_BYTES ||
         !ARRAY_RESERVE(record->trees, capacity, record->n_trees + 1)) {
@@ -169,6 +173,15 @@ void webhook_trees_add(const struct tree_step *step, const Gfs__WebhookTree *tre
     record->trees[record->n_trees++] = copy_of(tree);
 }
 
+/* The top of a departed tree had events while it was in the bucket, whatever its policy is now. */
+static bool is_watched(const struct namespace *ns, const Gfs__WebhookTree *tree,
+                       const struct dentry *dentry)
+{
+    const struct inode *off =
+        change_unwatched_by(ns, ns_dentry_dir(ns, dentry), tree->event->inode);
+    return off == NULL || (off->id == tree->event->inode && notification_is_departure(tree->event));
+}
+
 static enum ns_visit visit_inode(void *arg, struct inode *inode)
 {
     const struct visit *visit = arg;
@@ -176,9 +189,7 @@ static enum ns_visit visit_inode(void *arg, struct inode *inode)
     if (!path_of(visit->step->ns, visit->tree, visit->walk.at, path)) {
         return NS_VISIT_OVER;
     }
-    const struct namespace *ns = visit->step->ns;
-    if (!inode->is_dir &&
-        change_is_watched_inside(ns, ns_dentry_dir(ns, visit->walk.at), visit->walk.top)) {
+    if (!inode->is_dir && is_watched(visit->step->ns, visit->tree, visit->walk.at)) {
         announce(visit->step, visit->tree, event_at(visit->tree, inode, path));
     }
     return NS_VISIT_ON;
@@ -241,8 +252,7 @@ void webhook_trees_note(const Gfs__Webhook *record, const struct namespace *ns,
     for (size_t i = 0; i < record->n_trees && (!inode->is_dir || ns_is_populated(inode)); i++) {
         Gfs__WebhookTree stray = *record->trees[i];
         if (!notification_is_departure(stray.event) || !path_of(ns, &stray, leaving, path) ||
-            is_passed(ns, &stray, leaving) ||
-            !change_is_watched_inside(ns, ns_dentry_dir(ns, leaving), stray.event->inode)) {
+            is_passed(ns, &stray, leaving) || !is_watched(ns, &stray, leaving)) {
             continue;
         }
         Gfs__ChangeEvent event = event_at(&stray, inode, path);
