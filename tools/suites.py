@@ -96,7 +96,8 @@ PYTHON = listed("""
     s3_console_teams manual_teams""")
 # They need the programs of the earlier releases.
 UPGRADE = listed("""
-    rolling_upgrade format_upgrade coding_upgrade encryption_upgrade replay_upgrade downgrade""")
+    rolling_upgrade format_upgrade coding_upgrade encryption_upgrade replay_upgrade downgrade
+    webhook_upgrade""")
 # They need software that Debian lacks.
 PEERS = listed("providers minio")
 # Saturated links, floods of handshakes and the manual's examples, a minute or more each.

@@ -287,6 +287,13 @@ struct change_entry *webhook_next(struct webhook *webhook, const struct change_l
     return NULL;
 }
 
+static bool outbids(const struct webhook *webhook, const Gfs__WebhookPullRequest *msg)
+{
+    bool is_current = msg->sends_tests;
+    return webhook->bid != 0 && is_current != webhook->has_current_bid ? is_current
+                                                                       : msg->holder > webhook->bid;
+}
+
 static struct webhook *find_claim(struct webhooks *webhooks, const Gfs__WebhookPullRequest *msg,
                                   uint32_t gateway, int64_t now_ms)
 {
@@ -306,7 +313,8 @@ static struct webhook *find_claim(struct webhooks *webhooks, const Gfs__WebhookP
             (webhook->record->holder == 0 && webhook->successor == gateway)) {
             unserved = webhook;
         } else if (webhook->record->holder != 0 && webhook->gateway != gateway &&
-                   msg->holder > webhook->bid) {
+                   outbids(webhook, msg)) {
+            webhook->has_current_bid = msg->sends_tests;
             webhook->successor = gateway;
             webhook->bid = msg->holder;
         }
@@ -320,8 +328,11 @@ enum gfs_err webhooks_pull(struct webhooks *webhooks, struct change_log *log,
 {
     struct webhook *webhook =
         msg->holder != 0 ? find_claim(webhooks, msg, gateway, batch->now_ms) : NULL;
-    /* A holder has no request under way while it asks, so a successor cannot overtake one. */
-    bool hands_over = webhook != NULL && msg->gives_way && webhook->bid != 0;
+    /* A holder has no request under way while it asks, so a successor cannot overtake one. A
+     * gateway of 0.5.0 skips the kinds of events that it does not know. */
+    bool hands_over =
+        webhook != NULL && webhook->bid != 0 &&
+        (msg->gives_way || (!msg->sends_tests && !msg->claims && webhook->has_current_bid));
     *ret_webhook = msg->releases || hands_over ? NULL : webhook;
     if (webhook == NULL) {
         return GFS_OK;

@@ -18,6 +18,7 @@ struct webhook {
     /* Gateways, by their connections. The successor made the highest of the random bids. */
     uint32_t gateway, successor;
     uint64_t bid;
+    bool has_current_bid; /* of a gateway after 0.5.0, which outbids older ones */
     int64_t test_until_ms;
     char error[WEBHOOK_ERROR_BYTES], test_answer[WEBHOOK_ERROR_BYTES];
     struct tree_strays strays;
