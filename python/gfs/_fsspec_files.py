@@ -8,7 +8,7 @@ import functools
 import io
 import sys
 import weakref
-from typing import Any
+from typing import Any, Callable
 
 from fsspec.spec import AbstractBufferedFile
 from fsspec.transaction import Transaction
@@ -108,6 +108,7 @@ class Writer(Buffered):
     def __init__(self, raw: RawFile, autocommit: bool):
         super().__init__(io.BufferedWriter(raw, WRITE_BUFFER_BYTES))
         self.autocommit = autocommit
+        self.outermost: Callable[[], Any] = lambda: None  # a weak reference to the user's file
         self._earlier_error = _unwinding.current()
         self._is_finalizers = _unwinding.is_releasing()
         if raw.flags & OpenFlags.ATOMIC:
@@ -209,6 +210,9 @@ class FileTransaction(Transaction):
         self.fs._transaction = None
         try:
             while commit and files:
+                outermost = files[0].outermost()
+                if outermost is not None:
+                    outermost.close()  # text and compressors have buffers of their own
                 files.pop(0).commit()
         finally:
             for file in files:

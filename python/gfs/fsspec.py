@@ -34,6 +34,7 @@ import secrets
 import stat
 import threading
 import warnings
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Iterator
 
@@ -466,11 +467,12 @@ class GFSFileSystem(AbstractFileSystem):
             return super().open(path, mode, block_size, cache_options, compression, **kwargs)
         text = {name: kwargs.pop(name) for name in ("encoding", "errors", "newline") if name in kwargs}
         compression = get_compression(stringify_path(path), compression)
-        file = super().open(path, mode.replace("t", "").replace("b", "") + "b", **kwargs)
+        file = writer = super().open(path, mode.replace("t", "").replace("b", "") + "b", **kwargs)
         try:
             if compression is not None:
                 file = CompressedWriter(file, compr[compression](file, mode=mode[0]))
             file = file if "b" in mode else TextWriter(file, **text)
+            writer.outermost = weakref.ref(file) if file is not writer else writer.outermost
             return sync_at_exit(file) if "a" in mode else file
         except BaseException:
             file.close()  # which discards it

@@ -373,3 +373,13 @@ def test_a_copy_belongs_to_its_maker(cluster, fs, command):
     copy, new = fs.info("/copy"), fs.info("/new")
     assert (copy["uid"], copy["gid"], copy["mode"] & 0o7000) == (new["uid"], new["gid"], 0)
     assert fs.cat_file("/copy") == b"data"
+
+
+@pytest.mark.parametrize("mode, compression", [("w", None), ("w", "gzip"), ("wb", "gzip")])
+def test_a_transaction_completes_a_file_that_is_still_open(fs, mode, compression):
+    with fs.transaction:
+        file = fs.open("/f", mode, compression=compression)
+        file.write(b"whole" if "b" in mode else "whole")
+    file.close()
+    with fs.open("/f", compression=compression) as stored:
+        assert stored.read() == b"whole"

@@ -116,7 +116,8 @@ def _planned(client: Client, job: Job, inputs: list[str], output: str, resume: b
         try:
             plan = pickle.loads(client.read(f"{output}/.job/plan"))
         except FileNotFoundError:
-            raise JobError(f"no job was begun in {output}: run it without --resume") from None
+            first = "remove it, and " if client.exists(output) else ""
+            raise JobError(f"no job was begun in {output}: {first}run it without --resume") from None
         if (plan.inputs, plan.reducers) != (tuple(inputs), job.reducers):
             raise JobError(f"{output} was begun with {' '.join(plan.inputs)} and {plan.reducers} reducers: go "
                            "on with the same, or name another output")
