@@ -33,6 +33,7 @@ PROGRAMS = [
     "git init -q --template= git && date +%N >git/file && git -C git add . && "
     "git -C git commit -qm $2",
     "exec 3>new$2 && echo data >&3 && sync new$2 && ln new$2 linked$2 && rm new$2",
+    "for size in 900 10 500; do head -c $size /dev/zero >rewritten$2; done",
     "echo data >touched$2 && sync . && sleep 1 && touch -c -d @$2 touched$2",
     "mkdir -p shut$2 && chmod 700 shut$2 && echo data >shut$2/file && sync . && chmod 770 shut$2",
 ]

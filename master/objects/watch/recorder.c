@@ -10,6 +10,7 @@
 #define PENDING_MAX  1000000U /* further files get an event for each commit */
 #define EXPIRE_SLICE 1000U
 #define QUIET_MS     500
+#define RETRY_MS     2000
 #define WRITING_MS   10000 /* a writer without a session may never pause */
 #define RECORD_BYTES (CHANGES_HEAD_BYTES + RECORD_NAME_KEY_BYTES + AUTH_NAME_BYTES + 8U)
 #define KIND(name)   GFS__CHANGE_KIND__CHANGE_##name
@@ -575,6 +576,10 @@ void recorder_expire(struct recorder *recorder, const struct change_batch *batch
     for (uint32_t count = 0; next != NULL && count < EXPIRE_SLICE; count++) {
         struct change_pending *pending = next;
         next = pending->hh.next;
+        /* A writer whose reply the previous leader has lost opens the file only with its retry. */
+        if (pending->since_ms == 0 && !recorder->has_writer(recorder->arg, pending->inode)) {
+            pending->since_ms = pending->written_ms = batch->now_ms + RETRY_MS;
+        }
         if ((batch->now_ms - pending->written_ms >= QUIET_MS ||
              batch->now_ms - pending->since_ms >= WRITING_MS) &&
             !recorder->has_writer(recorder->arg, pending->inode)) {
