@@ -32,6 +32,17 @@ def test_a_damaged_manifest_costs_only_what_both_copies_have_lost(local):  # noq
     assert a.fs.read(f"{top}-rest/second/in-second") == b"data"
 
 
+def test_the_copy_replaces_a_missing_manifest(local):  # noqa: F811
+    a, top = local.a, local.top
+    a.fs.write(f"{top}/f", b"data")
+    a.ok(*local.command)
+    Path(local.local, ".gfs-archive/manifest").unlink()
+    assert "its copy is used" in a.ok("mirror", "-a", local.local, f"gfs:{top}-restored").err
+    assert a.fs.read(f"{top}-restored/f") == b"data"
+    a.ok(*local.command)
+    assert Path(local.local, ".gfs-archive/manifest").exists()
+
+
 def test_links_without_a_valid_target_do_not_fail_a_restore(route):  # noqa: F811
     """A program can leave one half made, and a rebuild of the metadata can lose a target."""
     broken = {"empty": b"", "zeros": bytes(5), "long": b"x" * 4096, "longer": b"x" * 5000}

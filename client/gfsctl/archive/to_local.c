@@ -257,14 +257,13 @@ static bool open_target(struct run *run)
 {
     struct tree *target = &run->target;
     target->store = ctl_join(target->path, ARCHIVE_DIR);
-    char *manifest = ctl_join(target->store, MANIFEST_NAME);
     char *data = ctl_join(target->store, TREE_DATA_DIR);
-    bool is_done = access(manifest, F_OK) == 0 || is_unused(target);
+    bool is_done = manifest_exists(target->store) || is_unused(target);
     if (is_done && !run->is_dry) {
         is_done = make_dir(target, target->path) && make_dir(target, target->store) &&
                   make_dir(target, data) && tree_lock(target, LOCK_EX);
     }
-    bool is_new = access(manifest, F_OK) != 0 && errno == ENOENT;
+    bool is_new = !manifest_exists(target->store) && errno == ENOENT;
     is_done = is_done && cipher_prepare_target(run, is_new);
     if (is_done && !is_new) {
         is_done = tree_read_head(target) && run_check_target(run, target->head->origin) &&
@@ -273,7 +272,6 @@ static bool open_target(struct run *run)
     if (is_done && !is_new) {
         recovery_check_target(run);
     }
-    free(manifest);
     free(data);
     return is_done;
 }

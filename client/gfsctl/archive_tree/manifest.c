@@ -121,24 +121,36 @@ static void warn_of_damage(const struct manifest *manifest)
                    manifest->path);
 }
 
+bool manifest_exists(const char *dir)
+{
+    char *path = ctl_join(dir, MANIFEST_NAME COPY_SUFFIX);
+    bool exists = access(path, F_OK) == 0;
+    path[strlen(path) - strlen(COPY_SUFFIX)] = '\0';
+    exists = exists || access(path, F_OK) == 0;
+    free(path);
+    return exists;
+}
+
 Gfs__ArchiveHead *manifest_open(struct manifest *manifest, const struct ctl *ctl, struct seal *seal,
                                 const char *dir)
 {
     *manifest = (struct manifest){.ctl = ctl, .seal = seal, .path = ctl_join(dir, MANIFEST_NAME)};
     struct manifest copy = *manifest;
     manifest->file = fopen(manifest->path, "re");
-    if (manifest->file == NULL) {
+    if (manifest->file == NULL && (errno != ENOENT || !manifest_exists(dir))) {
         (void)fail(manifest);
         return NULL;
     }
     char *copy_path = ctl_format("%s" COPY_SUFFIX, manifest->path);
     copy.file = fopen(copy_path, "re");
     free(copy_path);
-    Gfs__ArchiveHead *head = read_head(manifest);
+    Gfs__ArchiveHead *head = manifest->file != NULL ? read_head(manifest) : NULL;
     Gfs__ArchiveHead *copied = copy.file != NULL ? read_head(&copy) : NULL;
     if (head == NULL && copied != NULL) {
         warn_of_damage(manifest);
-        (void)fclose(manifest->file);
+        if (manifest->file != NULL) {
+            (void)fclose(manifest->file);
+        }
         *manifest = copy;
         return copied;
     }

@@ -16,6 +16,9 @@
 
 #define MANIFEST_NAME "manifest"
 
+/* Or its copy. Otherwise errno says why not. */
+bool manifest_exists(const char *dir);
+
 struct seal;
 
 struct manifest {

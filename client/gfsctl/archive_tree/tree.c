@@ -356,12 +356,10 @@ bool tree_find_store(struct tree *tree)
     for (const char *end = path != NULL ? strchr(path, '\0') : NULL;
          end != NULL && tree->store == NULL; end = memrchr(path, '/', (size_t)(end - path))) {
         char *store = ctl_format("%.*s/" ARCHIVE_DIR, (int)(end - path), path);
-        char *manifest = ctl_join(store, MANIFEST_NAME);
-        if (access(manifest, F_OK) == 0 || (errno == EACCES && access(store, F_OK) == 0)) {
+        if (manifest_exists(store) || (errno == EACCES && access(store, F_OK) == 0)) {
             tree->store = ctl_escape(store, false);
             tree->inside = ctl_escape(end, false);
         }
-        free(manifest);
         free(store);
     }
     free(path);
