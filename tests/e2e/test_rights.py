@@ -1,6 +1,7 @@
 """Users of a cluster with credentials: whose files are whose."""
 
 import json
+import os
 import re
 import signal
 import urllib.request
@@ -404,3 +405,25 @@ def test_a_closed_directory_tells_no_figures(authority, make_cluster):
 
 def test_a_missing_file_can_only_be_created(bob, eve):
     assert (bob.may("/home/bob/missing"), eve.may("/home/bob/missing")) == ({"write"}, set())
+
+
+@pytest.mark.parametrize("command", [["root", "/home/bob/f"], ["-R", ":0", "/home/bob"]])
+def test_chown_gives_no_program_its_new_owners_privileges(secure, bob, command):
+    bob.ok("put", "-", "/home/bob/f", stdin=b"program")
+    bob.ok("chmod", "6755", "/home/bob/f")
+    bob.ok("chmod", "2755", "/home/bob")
+    secure.ok("chown", *command)
+    modes = [int(secure.json("stat", path)["mode"], 8) for path in ("/home/bob/f", "/home/bob")]
+    assert modes == [0o755, 0o2755]
+
+
+@pytest.mark.root
+def test_a_mirror_keeps_setuid_when_the_owner_changes(secure, tmp_path):
+    program = tmp_path / "f"
+    program.write_text("program")
+    for uid in 1234, 1235:
+        os.chown(program, uid, 0)
+        program.chmod(0o4755)
+        secure.ok("mirror", tmp_path, "gfs:/copy")
+        copy = secure.json("stat", "/copy/f")
+        assert (copy["uid"], copy["mode"]) == (uid, "4755")

@@ -100,12 +100,12 @@ static enum ctl_exit set_attr(const struct side *side, const char *path,
 {
     struct gfs *fs = side->ctl->fs;
     uint32_t mode = wanted->mode;
-    if ((wanted->uid != GFS_OWNER_KEEP || wanted->gid != GFS_OWNER_KEEP) &&
-        gfs_set_owner(fs, path, wanted->uid, wanted->gid, false, NULL) != GFS_OK) {
+    bool sets_owner = wanted->uid != GFS_OWNER_KEEP || wanted->gid != GFS_OWNER_KEEP;
+    if (sets_owner && gfs_set_owner(fs, path, wanted->uid, wanted->gid, false, NULL) != GFS_OK) {
         mode &= ~SIDE_SET_ID_BITS;
     }
     /* Only the bits that differ, so that those withheld by a default ACL stay off. */
-    uint32_t differ = mode ^ now->mode;
+    uint32_t differ = (mode ^ now->mode) | (sets_owner ? mode & SIDE_SET_ID_BITS : 0);
     enum gfs_err err =
         differ ? gfs_change_mode(fs, path, mode & differ, ALLPERMS & ~differ, false, NULL) : GFS_OK;
     if (err != GFS_OK) {

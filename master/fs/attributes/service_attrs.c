@@ -58,7 +58,8 @@ enum gfs_err service_setattr_args(const struct request *request, const Gfs__Seta
         .gid = msg->gid,
         .acl = msg->acl,
         .acl_count = msg->n_acl,
-        .clears_setid = (msg->set_uid || msg->set_gid) && service_setattr_is_posix(msg),
+        .clears_setid =
+            (msg->set_uid || msg->set_gid) && (!msg->set_mode || service_setattr_is_posix(msg)),
         .user = request->user.ids,
         .keeps_dir_setgid = !service_setattr_is_posix(msg),
     };
