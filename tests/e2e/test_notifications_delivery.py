@@ -476,6 +476,14 @@ def test_events_for_minio_have_the_metadata_that_their_reader_may_see(site, hook
     assert "userMetadata" not in listed["s3"]["object"]
 
 
+def test_only_an_upload_looks_like_a_copy_by_mc(site, hook):
+    hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
+    hook.put("k", Metadata={"Mm-Source-Mtime": "then", "own": "kept"})
+    site.ok("mv", f"{hook.top}/k", f"{hook.top}/renamed")
+    uploaded, _, renamed = [set(one["s3"]["object"].get("userMetadata", ())) for one in hook.take(3)]
+    assert uploaded - renamed == {"X-Amz-Meta-Mm-Source-Mtime"} and "X-Amz-Meta-Own" in renamed
+
+
 def test_an_event_has_the_metadata_of_its_own_upload(site, hook):
     hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
     site.ok("policy", "set", hook.top, "trash_s=0")

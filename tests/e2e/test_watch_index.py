@@ -444,3 +444,9 @@ def test_a_file_that_is_rewritten_at_once_is_announced_whole(site, bucket):
     bucket.check()
     assert {record["s3"]["object"]["size"] for message in bucket.receiver.messages
             for record in message.get("Records", [])} == {100, 4}
+
+
+def test_a_new_file_is_announced_although_a_key_below_it_renames_it(site, bucket):
+    site.ok("append", f"{bucket.top}/k", stdin=b"record")
+    bucket.put("k/below")
+    bucket.check()

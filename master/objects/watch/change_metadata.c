@@ -1,6 +1,11 @@
 #include "change_metadata.h"
 
+#include <strings.h>
+
 #include "master/fs/inodes/internal.h"
+
+/* mc mirror --active-active marks its copies with it, and ignores the events that have it. */
+#define MIRROR_MARK "x-amz-meta-mm-source-mtime"
 
 void change_metadata_add(struct change_metadata *storage, const struct namespace *ns,
                          Gfs__ChangeEvent *inout_event)
@@ -15,6 +20,13 @@ void change_metadata_add(struct change_metadata *storage, const struct namespace
     Gfs__S3ObjectRecord kept = GFS__S3_OBJECT_RECORD__INIT;
     kept.headers = record->headers;
     kept.n_headers = record->n_headers;
+    for (size_t i = kept.n_headers; i-- > 0 && inout_event->request_id[0] == '\0';) {
+        Gfs__S3Field *header = kept.headers[i];
+        if (strcasecmp(header->name, MIRROR_MARK) == 0) { /* this change is not from S3 */
+            kept.headers[i] = kept.headers[--kept.n_headers];
+            kept.headers[kept.n_headers] = header;
+        }
+    }
     kept.tags = record->tags; /* a policy may depend on them */
     kept.n_tags = record->n_tags;
     if (kept.n_headers > 0 && record->encryption == NULL &&

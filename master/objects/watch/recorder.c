@@ -378,6 +378,7 @@ static void emit_for_name(const struct flush *flush, const struct change_note *n
         if (event.kind == KIND(REMOVED) || !recorder->has_writer(recorder->arg, event.inode)) {
             Gfs__ChangeEvent created = event;
             created.kind = KIND(CREATED);
+            created.is_side_effect &= event.kind != KIND(MOVED_FROM);
             emit(flush, created, note->place, &(struct change_actor){.client = pending->writer},
                  true);
             /* The name that is left after a removal has not been announced. */
