@@ -50,3 +50,13 @@ def test_the_keys_of_a_large_tree_get_markers_although_the_mount_caches_names(bo
 
     keys = sorted(f"d/{number}" for number in range(601))
     wait_until(lambda: marked() == keys, "each key has one marker")
+
+
+@pytest.mark.parametrize("script", ["cp -p old k", "rsync -t old k", "mv old k"])
+def test_the_times_of_versions_have_their_order(box, script):
+    """mc and rclone sort by them, to undo a change or to read an earlier state."""
+    box.put("k", b"good")
+    box.shell(f"echo older >old; touch -d 2020-01-01 old; {script}")
+    listed = box.s3.list_object_versions(Bucket=box.name, Prefix="k")["Versions"]
+    times = [version["LastModified"] for version in listed]
+    assert len(times) >= 2 and times == sorted(times, reverse=True)

@@ -17,6 +17,15 @@ struct listing {
     size_t prefix_count;
 };
 
+/* Clients sort versions by it, so a file that came with an old mtime shows when it came. Otherwise
+ * it equals what HeadObject shows. */
+static int64_t time_of(const struct version_entry *entry)
+{
+    int64_t mtime_ms = entry->attr.mtime_s * 1000 + entry->attr.mtime_ns / 1000000;
+    int64_t stamp_ms = (int64_t)(entry->id.stamp / 1000000);
+    return entry->id.stamp != 0 && stamp_ms > mtime_ms + 1000 ? stamp_ms : mtime_ms;
+}
+
 static void write_version(const struct listing *listing, const struct version_entry *entry)
 {
     FILE *out = listing->out;
@@ -25,7 +34,7 @@ static void write_version(const struct listing *listing, const struct version_en
     xml_key(out, "Key", entry->key, listing->is_url_encoded);
     xml_text(out, "VersionId", entry->version);
     xml_bool(out, "IsLatest", entry->is_latest);
-    xml_date(out, "LastModified", entry->attr.mtime_s * 1000 + entry->attr.mtime_ns / 1000000);
+    xml_date(out, "LastModified", time_of(entry));
     if (!entry->is_marker) {
         char etag[OBJECT_ETAG_BYTES + 2];
         snprintf(etag, sizeof(etag), "\"%s\"", entry->etag);
