@@ -307,7 +307,8 @@ class Client(Admin, Inodes):
             (directories if entry.attr.is_dir else files).append(entry)
         yield top, directories, files
         for entry in directories:
-            yield from self.walk(f"{top.rstrip('/')}/{entry.name}")
+            with contextlib.suppress(FileNotFoundError):
+                yield from self.walk(f"{top.rstrip('/')}/{entry.name}")
 
     def mkdir(self, path: Path, mode: int = 0, parents: bool = False) -> None:
         """With `parents` an existing directory is no error."""

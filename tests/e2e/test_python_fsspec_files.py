@@ -383,3 +383,11 @@ def test_a_transaction_completes_a_file_that_is_still_open(fs, mode, compression
     file.close()
     with fs.open("/f", compression=compression) as stored:
         assert stored.read() == b"whole"
+
+
+def test_a_walk_skips_a_directory_that_goes_meanwhile(fs):
+    fs.makedirs("/d/gone")
+    walk = fs.client.walk("/d")
+    next(walk)
+    fs.rmdir("/d/gone")
+    assert list(walk) == []
