@@ -5,6 +5,7 @@ import pytest
 
 from mounts import read
 from test_s3_versions_mount import box, mounted, plain  # noqa: F401
+from versions import set_versioning
 from waiting import wait_until
 
 pytestmark = pytest.mark.root
@@ -60,3 +61,16 @@ def test_the_times_of_versions_have_their_order(box, script):
     listed = box.s3.list_object_versions(Bucket=box.name, Prefix="k")["Versions"]
     times = [version["LastModified"] for version in listed]
     assert len(times) >= 2 and times == sorted(times, reverse=True)
+
+
+def test_the_files_of_a_directory_that_arrives_become_the_newest_versions(plain):
+    staging = f"/staging-{plain.name}"
+    plain.put("d/k", b"incoming")
+    plain.cluster.ok("mv", f"{plain.top}/d", staging)
+    plain.put("d/k", b"original")
+    set_versioning(plain.s3, plain.name, "Enabled")
+    plain.cluster.ok("rm", "-r", f"{plain.top}/d")
+    plain.cluster.ok("mv", staging, f"{plain.top}/d")
+    assert plain.bodies("d/k") == [b"incoming", None, b"original"]
+    plain.s3.delete_object(Bucket=plain.name, Key="d/k", VersionId="null")
+    assert plain.bodies("d/k") == [b"incoming", None]

@@ -15,6 +15,15 @@ static void order_arrival(struct service *service, uint64_t id, uint64_t change_
     if (err != GFS_OK || ns_change(ns, file) == change_before) {
         return;
     }
+    if (ns_is_populated(file)) {
+        struct inode_attr attr;
+        ns_attr(ns, file, &attr);
+        struct vacated tree = {.is_tree = true, .uid = attr.uid, .gid = attr.gid};
+        if (!ns_is_exempt(ns, EXEMPT_VERSIONING) && ns_prefix_of(ns, file, &tree.object)) {
+            version_mark_tree(service, &tree);
+        }
+        return;
+    }
     /* Under its other keys it is still the version that was kept. */
     bool is_new = !is_renamed || !ns_has_links(ns, file);
     for (uint32_t at = 0; err == GFS_OK && ns_next_version(ns, file, &at, &object, &version);) {

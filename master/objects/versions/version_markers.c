@@ -1,5 +1,6 @@
 /*
- * Adds delete markers for keys that have lost their files by other means than S3. Layer 6.
+ * Adds delete markers for keys that have lost their files by other means than S3, and makes the
+ * files of a directory that has arrived the newest versions. Layer 6.
  *
  * The keys of a tree get theirs in slices, of which the first runs in the request's turn. The queue
  * is in memory. A key that it misses counts as deleted, and its next upload adds the marker.
@@ -8,6 +9,7 @@
 #include <utlist.h>
 
 #include "master/cluster/pairs/pairs.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "versions_impl.h"
 
@@ -57,6 +59,21 @@ static bool take_name(void *arg, struct ns_bytes name, const struct inode *file)
     return false;
 }
 
+/* A file that has come with a directory may have an older id, or a second null one. If it is locked
+ * or has other keys, its next change sees to that, which first keeps the id that it has. */
+static enum gfs_err catch_up(struct service *service, const struct ns_object *object,
+                             const struct unmarked_tree *tree)
+{
+    const struct namespace *ns = service_ns(service);
+    const struct inode *file = ns_version_current(ns, object).file;
+    if (file == NULL) {
+        return version_add_marker(service, object, tree->uid, tree->gid);
+    }
+    return ns_has_links(ns, file) || service_is_retained(ns, file)
+               ? GFS_OK
+               : version_order(service, object, false);
+}
+
 /* Visits the tree's next key. BUSY: later. Any other error ends the tree, NOT_FOUND at its end. */
 static enum gfs_err mark_next(struct service *service, struct unmarked_tree *tree)
 {
@@ -93,7 +110,7 @@ static enum gfs_err mark_next(struct service *service, struct unmarked_tree *tre
     const struct ns_bytes text = {(const uint8_t *)key, strlen(key)};
     if (suffix != NULL && version_id_parse_suffix(suffix, &(struct version_id){0}) &&
         ns_object_init(ns, bucket, text, &object) == GFS_OK) {
-        if (version_add_marker(service, &object, tree->uid, tree->gid) == GFS_ERR_BUSY) {
+        if (catch_up(service, &object, tree) == GFS_ERR_BUSY) {
             return GFS_ERR_BUSY;
         }
         compound_key_join(key, "g", name); /* after every id */
