@@ -325,3 +325,35 @@ tests:
             exp_annotations:
               summary: "90% of the usable disk space is used"
               action: "add chunkservers, or `gfsctl trash purge`"
+  - interval: 1m
+    input_series:
+      - {series: 'gfs_master_leads{job="main",instance="m1"}', values: "1x30"}
+      - {series: 'gfs_master_leads{job="main",instance="m2"}', values: "0x30"}
+      - {series: 'gfs_master_leads{job="standby",instance="s1"}', values: "1x9 stale"}
+      - {series: 'gfs_master_health_findings{job="main",check="writes_fail"}', values: "0x9 1x20"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GfsNoMasterLeads}
+      - eval_time: 30m
+        alertname: GfsNoMasterLeads
+        exp_alerts:
+          - exp_labels: {severity: critical, job: standby}
+            exp_annotations:
+              summary: "no master serves"
+              action: "start the masters that are down: a majority of a group is needed"
+      - {eval_time: 9m, alertname: GfsWritesFail}
+      - eval_time: 30m
+        alertname: GfsWritesFail
+        exp_alerts:
+          - exp_labels: {severity: critical, job: main, check: writes_fail}
+            exp_annotations:
+              summary: "new files cannot be written"
+              action: "`gfsctl status` says why; start or add chunkservers"
+  - interval: 1m
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: GfsNoMasterLeads
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: "no master serves"
+              action: "start the masters that are down: a majority of a group is needed"

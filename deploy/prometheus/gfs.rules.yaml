@@ -43,7 +43,10 @@ groups:
           summary: "unused replicas are not being deleted"
           action: "`gfsctl rollback` says why"
       - alert: GfsNoMasterLeads
-        expr: (sum(gfs_master_leads) or vector(0)) == 0
+        # Each job is a cluster. One whose masters are all silent is remembered for a day.
+        expr: >-
+          count by (job) (last_over_time(gfs_master_leads[1d])) unless on (job) gfs_master_leads == 1
+          or absent_over_time(gfs_master_leads[1d])
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -70,6 +73,13 @@ groups:
         annotations:
           summary: "no chunkserver takes data: nothing can be written"
           action: "`gfsctl servers` says why; add chunkservers, or `gfsctl trash purge`"
+      - alert: GfsWritesFail
+        expr: max without(instance) (gfs_master_health_findings{check="writes_fail"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "new files cannot be written"
+          action: "`gfsctl status` says why; start or add chunkservers"
       - alert: GfsChunkserverFull
         expr: gfs_master_chunkservers{state="full"} > 0
         for: 15m
