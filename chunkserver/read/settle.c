@@ -37,6 +37,10 @@ static void settle_done(void *arg, const struct rpc_answer *answer)
     struct settle_call *call = arg;
     struct chunkserver *cs = call->cs;
 
+    /* Nothing else shows that a server which only fetches copies cannot be reached. */
+    if (answer->err == GFS_ERR_TIMEOUT) {
+        peers_note(&cs->peers, call->addr, SETTLE_TIMEOUT_MS, loop_now_ms());
+    }
     /* An expired token is not worth a retry: the secondary asks the master for a round. */
     if (answer->err != GFS_OK && answer->err != GFS_ERR_TOKEN && !cs->closed) {
         for (size_t i = 0; i < call->count; i++)

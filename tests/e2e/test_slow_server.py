@@ -3,6 +3,7 @@
 import itertools
 import os
 import signal
+import socket
 import time
 
 import pytest
@@ -66,3 +67,19 @@ def test_a_slow_link_is_seen_by_other_servers(make_cluster):
             assert far not in cluster.replicas(f"/n{i}")[0]
     finally:
         link.close()
+
+
+def test_a_server_behind_a_firewall_is_reported_without_any_writer(make_cluster):
+    """It reaches the master, and fetches its replicas itself."""
+    cluster = make_cluster(servers=2, master_options=["--slow-after-s", "1", "--goal", "2",
+                                                      "--repair-grace-s", "1"])
+    for i in range(16):
+        cluster.put_bytes(b"x", f"/d{i}")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        addr = f"127.0.0.1:{silent.getsockname()[1]}"
+        closed = cluster.add_server("--advertise", addr, "--apply-timeout-ms", "100")
+        closed.addr = addr
+        cluster.wait_servers_up(3)
+        cluster.ok("setgoal", "-R", "3", "/")
+        wait_until(lambda: stays_slow(cluster, closed, "others wait"), "it alone is slow", 60)
+        assert b"chunkserver_slow" in cluster.ctl("--json", "status").out
