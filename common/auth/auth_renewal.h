@@ -64,6 +64,8 @@ bool auth_is_sign_in(struct auth *auth);
 
 /* In the detail of a refusal. All releases say so, and no code tells it from other refusals. */
 #define AUTH_REVOKED " was revoked"
+/* Follows it while the cluster misses the disks of that credential's machine. */
+#define AUTH_HOLDS_REPLICAS ", because its machine may hold replicas"
 /* Begin the reason why a peer is down: we refuse its certificate, or it refuses ours by its clock.
  */
 #define AUTH_REFUSED     "its certificate "

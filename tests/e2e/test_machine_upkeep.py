@@ -268,6 +268,24 @@ def test_an_address_means_the_machine_that_has_it_now(node, add):  # noqa: F811
     assert len(server_ids(node)) == 4 and f"{earlier.ip}:7401" in server_ids(node)
 
 
+def test_neither_a_copy_of_a_disk_joins_nor_a_revoked_one_leaves(node, add):  # noqa: F811
+    other = add()
+    token = node.run("gfsctl token create --role chunkserver").strip()
+    other.begin(f"gfsctl join --name other {token} d").banner()
+    wait_until(lambda: len(server_ids(node)) == 4, "it registers")
+    node.run("echo kept | gfsctl put --goal 4 - /file")
+    wait_until(lambda: all(row["chunks"] for row in json.loads(node.run("gfsctl --json servers"))),
+               "it has a replica")
+    other.stop()
+    other.run("mkdir copy; cp -a d/chunkserver copy")
+    assert "hold the same chunkserver" in refused(other, "join ./d ./copy")
+    node.run("gfsctl ca revoke host:other")
+    assert "may hold replicas" in refused(other, "leave --delete d")
+    assert (other.folder / "d/chunkserver/STAMP").exists()
+    node.run(f"gfsctl forget {other.ip}:7401")
+    other.run("gfsctl leave --delete d")
+
+
 @pytest.mark.parametrize("way", ["replace", "leave", "revoke"])
 def test_a_user_outlasts_a_machine_of_the_same_name(node, add, way):  # noqa: F811
     other = add()

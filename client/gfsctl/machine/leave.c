@@ -114,6 +114,21 @@ static enum ctl_exit connect_as_admin(struct machine *machine)
                     plan->name);
 }
 
+/* A revoked machine cannot list the chunkservers, so the refusal of its renewal has to tell. */
+static enum ctl_exit check_revoked(const struct machine *machine)
+{
+    const struct plan *plan = &machine->plan;
+    struct daemon_dir dir;
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        if (strstr(machine->why, AUTH_HOLDS_REPLICAS) != NULL && plan_inspect_disk(plan, i, &dir)) {
+            return ctl_fail(plan->ctl,
+                            "this machine is revoked, and may hold replicas; join with a new token "
+                            "and drain it, or have its chunkservers forgotten" OR_FORCE);
+        }
+    }
+    return CTL_OK;
+}
+
 static enum ctl_exit sign_off(struct machine *machine)
 {
     struct plan *plan = &machine->plan;
@@ -134,7 +149,7 @@ static enum ctl_exit sign_off(struct machine *machine)
     }
     enum gfs_err err = renewal_run(credential, "", LEADER_MS, machine->why);
     if (renewal_is_revoked(err, machine->why)) {
-        return CTL_OK;
+        return check_revoked(machine);
     }
     if (err != GFS_OK || !enrolment_masters(credential, machine->masters)) {
         return ctl_fail(plan->ctl, "cannot tell the cluster: %s%s", OUT_SAFE(machine->why),

@@ -28,6 +28,26 @@ static enum ctl_exit check_empty(const struct plan *plan, const char *dir)
     return CTL_OK;
 }
 
+/* The masters accept whichever of the two starts first, even if it is out of date. */
+static enum ctl_exit check_no_copy(const struct plan *plan, int disk)
+{
+    struct daemon_dir own, other;
+    if (!(plan->is_new_disk[disk] || plan->is_replaced[disk]) ||
+        !plan_inspect_disk(plan, disk, &own)) {
+        return CTL_OK;
+    }
+    for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
+        if (i != disk && plan_inspect_disk(plan, i, &other) &&
+            memcmp(own.server_id, other.server_id, GFS_UUID_BYTES) == 0) {
+            return ctl_fail(plan->ctl,
+                            "%s and %s hold the same chunkserver; empty the copy, or mount it in "
+                            "place of the original",
+                            plan_get(plan, SETTING_DISK + disk), plan_get(plan, SETTING_DISK + i));
+        }
+    }
+    return CTL_OK;
+}
+
 enum ctl_exit new_disks_check(const struct plan *plan)
 {
     const char *in_use = NULL, *missing = NULL;
@@ -35,6 +55,9 @@ enum ctl_exit new_disks_check(const struct plan *plan)
     for (int i = 0; i < SETTINGS_DISKS_MAX; i++) {
         const char *dir = plan_get(plan, SETTING_DISK + i);
         struct daemon_dir data;
+        if (check_no_copy(plan, i) != CTL_OK) {
+            return CTL_FAILED;
+        }
         if (!plan->is_replaced[i]) {
             missing = dir != NULL && !local_files_exist(dir, "chunkserver") ? dir : missing;
         } else if (plan_inspect_disk(plan, i, &data)) {

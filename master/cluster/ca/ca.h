@@ -43,6 +43,9 @@ struct ca_step {
     bool keeps_users;   /* on a standby of /, their ids are the primary's, and may carry a Deny */
     struct changes *changes;
     char *detail; /* AUTH_DETAIL_BYTES */
+    /* Whether a chunkserver of that machine is down and may hold replicas. NULL: unknown. */
+    bool (*misses_disks)(const void *arg, const char *machine);
+    const void *arg;
 };
 
 /* ---- ca_table.c ---- */

@@ -42,9 +42,12 @@ static const Gfs__CaCredential *find_key(const struct ca *ca, const uint8_t *key
 
 static enum gfs_err refuse_revoked(const struct ca_step *step, const Gfs__CaCredential *credential)
 {
+    const Gfs__CaSubject *subject = credential->subject;
+    bool is_missed = subject->role != AUTH_ROLE_USER && step->misses_disks != NULL &&
+                     step->misses_disks(step->arg, machine_of(subject));
     return ca_refuse(step, GFS_ERR_ACCESS,
-                     "the credential of %s %s" AUTH_REVOKED "; join or log in with a new token",
-                     role_of(credential->subject), credential->subject->name);
+                     "the credential of %s %s" AUTH_REVOKED "; join or log in with a new token%s",
+                     role_of(subject), subject->name, is_missed ? AUTH_HOLDS_REPLICAS : "");
 }
 
 static enum gfs_err grant(const struct ca_step *step, Gfs__CaCredential record,

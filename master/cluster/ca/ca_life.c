@@ -2,13 +2,29 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "master/cluster/servers/servers_module.h"
 #include "master/objects/keys/keys.h"
 #include "service_ca_impl.h"
 
 #define ROTATE_BEFORE_S (365 * INT64_C(86400))
 #define EXPIRY_CHECK_MS 60000U
 #define NAME_CACHE_MS   1000U
+
+static bool misses_disks(const void *service, const char *machine)
+{
+    const struct registry *registry = service_registry(service);
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        bool is_empty = (server->duty == REGISTRY_DRAINING && server->drain.drained) ||
+                        (server->met && server->load.chunk_count == 0);
+        if (!server->up && !server->forgotten && !is_empty && strcmp(server->host, machine) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 struct ca_step service_ca_step(struct service *service, char *ret_detail)
 {
@@ -19,6 +35,8 @@ struct ca_step service_ca_step(struct service *service, char *ret_detail)
         .grace_s = (int64_t)service_options(service)->credential_grace_s,
         .changes = service_changes(service),
         .detail = ret_detail,
+        .misses_disks = misses_disks,
+        .arg = service,
     };
 }
 
