@@ -136,3 +136,14 @@ def test_the_unit_of_replication_outlasts_its_credentials_and_a_boot(folder):
         arrives(standby, primary, "e")
         for node in primary, standby:
             assert node.run("systemctl show -P NRestarts gfs-replication") == "0\n"
+
+
+def test_a_former_mount_point_can_be_removed(folder):
+    with machines_on(Switch(), folder, SystemdMachine) as add:
+        add().run("""
+            apt install --yes --no-install-recommends ./gfs-{master,chunkserver,tools,mount}_*
+            gfsctl init --install --masters 1 --mount /mnt/100% /srv/a
+            gfsctl init --install --mount /mnt/b
+            sed -i '/^mount /d' /var/lib/gfs/machine/machine.conf
+            gfsctl init --install
+            rmdir /mnt/100% /mnt/b""")

@@ -381,12 +381,7 @@ enum ctl_exit daemons_stop_units(const struct plan *plan)
 
 enum ctl_exit daemons_remove_units(const struct plan *plan)
 {
-    const char *mount = plan_get(plan, SETTING_MOUNT);
-    enum ctl_exit result = for_each_unit(plan, units_remove);
-    if (result == CTL_OK && plan->installs && mount != NULL) {
-        (void)LOCAL_FILES_RUN(plan->ctl, "chattr", "-f", "-i", mount);
-    }
-    return result;
+    return for_each_unit(plan, units_remove);
 }
 
 enum ctl_exit daemons_set_master_aside(const struct plan *plan)

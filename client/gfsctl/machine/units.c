@@ -11,6 +11,7 @@
 
 #define DROP_IN_DIR         "/etc/systemd/system/%s.service.d"
 #define DROP_IN             DROP_IN_DIR "/10-machine.conf"
+#define PROTECT             "ExecStartPre=-:/usr/bin/chattr -f +i"
 #define SYSTEMCTL(ctl, ...) LOCAL_FILES_RUN(ctl, "systemctl", "--quiet", __VA_ARGS__)
 
 enum ctl_exit units_check_system(const struct ctl *ctl)
@@ -99,8 +100,7 @@ static void print_drop_in(FILE *to, const struct drop_in *drop_in)
     print_words(to, "\n[Service]\nExecStart=\nExecStart=", argv);
     if (drop_in->mount_point != NULL) {
         /* Programs that start earlier cannot write files that the mount would hide. */
-        print_words(to, "ExecStartPre=-:/usr/bin/chattr -f +i",
-                    (const char *const[]){drop_in->mount_point, NULL});
+        print_words(to, PROTECT, (const char *const[]){drop_in->mount_point, NULL});
         print_words(to,
                     "ExecStopPost=-:/bin/umount --quiet --lazy --internal-only --types fuse.gfs",
                     (const char *const[]){drop_in->mount_point, NULL});
@@ -108,6 +108,31 @@ static void print_drop_in(FILE *to, const struct drop_in *drop_in)
         print_words(to, "StateDirectory=\nReadWritePaths=", drop_in->paths);
     }
     free(program);
+}
+
+/* Undoes the PROTECT of a stopped mount, unless the next drop-in has it too. Only the drop-in knows
+ * the directory once its line is gone from machine.conf. */
+static void release_mount_point(const struct ctl *ctl, const char *path, const char *next)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return;
+    }
+    char line[2 * PATH_MAX], point[2 * PATH_MAX];
+    while (fgets(line, sizeof line, file) != NULL) {
+        if (strncmp(line, PROTECT " \"", strlen(PROTECT " \"")) != 0 ||
+            strstr(next, line) != NULL) {
+            continue;
+        }
+        size_t len = 0;
+        for (const char *at = line + strlen(PROTECT " \""); *at != '"' && *at != '\0'; at++) {
+            point[len++] = *at;
+            at += at[0] == '%' && at[1] == '%';
+        }
+        point[len] = '\0';
+        (void)LOCAL_FILES_RUN(ctl, "chattr", "-f", "-i", point);
+    }
+    fclose(file);
 }
 
 /* The unit stops before its file changes, so an interrupted run cannot leave an old command
@@ -123,6 +148,7 @@ static enum ctl_exit replace_drop_in(const struct ctl *ctl, const char *unit, co
     if (!SYSTEMCTL(ctl, "stop", unit)) {
         return ctl_fail(ctl, "cannot control the unit %s; is its package installed?", unit);
     }
+    release_mount_point(ctl, path, text);
     if (local_files_mkdir(ctl, dir, 0755) != CTL_OK) {
         return CTL_FAILED;
     }
@@ -239,8 +265,11 @@ enum ctl_exit units_remove(const struct ctl *ctl, const char *unit)
     if (access(path, F_OK) != 0) {
         return CTL_OK;
     }
-    if (!SYSTEMCTL(ctl, "disable", "--now", unit) || unlink(path) != 0 ||
-        !SYSTEMCTL(ctl, "daemon-reload")) {
+    bool is_stopped = SYSTEMCTL(ctl, "disable", "--now", unit);
+    if (is_stopped) {
+        release_mount_point(ctl, path, "");
+    }
+    if (!is_stopped || unlink(path) != 0 || !SYSTEMCTL(ctl, "daemon-reload")) {
         return ctl_fail(ctl, "cannot remove the unit %s", unit);
     }
     return CTL_OK;
