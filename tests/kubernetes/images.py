@@ -24,7 +24,9 @@ def programs(*names):
     """path in the image -> contents, for the programs and their libraries."""
     paths = [Path(shutil.which(name)) for name in names]
     linked = subprocess.run(["ldd", *paths], capture_output=True, text=True).stdout
-    files = {path: Path(path).read_bytes() for path in set(re.findall(r"(/\S+) \(0x", linked))}
+    # The image has no ld.so.cache, so a library from elsewhere, as a compiler's, goes to /usr/lib.
+    files = {re.sub(r"^(?!/lib|/usr/lib).*/", "/usr/lib/", path): Path(path).read_bytes()
+             for path in set(re.findall(r"(/\S+) \(0x", linked))}
     return files | {f"/usr/bin/{path.name}": path.read_bytes() for path in paths}
 
 
