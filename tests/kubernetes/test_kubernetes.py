@@ -339,6 +339,13 @@ def test_a_chunkserver_in_use_is_not_scaled_away(kube):
     assert has_rolled_out(kube, OLD)
 
 
+@pytest.mark.parametrize("value", ["csi.root=/other", "csi.name=other.csi", "csi.enabled=false",
+                                   "external.masters={127.0.0.1:7400}"])
+def test_an_upgrade_does_not_cut_off_the_volumes(kube, value):
+    with pytest.raises(AssertionError, match=f"{value.split('=')[0]} would"):
+        upgrade(value, "--dry-run=server")
+
+
 def test_the_driver_is_restarted(kube):
     daemon = mount_daemon()
     run("kubectl", "delete", "pod", "-l", "app.kubernetes.io/component=node")
@@ -484,3 +491,5 @@ def test_the_driver_alone_with_the_self_renewing_credentials_of_the_guide(kube):
     assert controller(kube, "alone").create("alone").id == "alone"
     for pod in ("daemonset/alone-mounter", "deploy/alone-controller"):
         assert shell(pod, "cat /credential/credential") != shell(pod, "cat /secret/credential")
+    with pytest.raises(AssertionError, match="external.masters would cut off the volume static"):
+        run("helm", "upgrade", "alone", CHART, "--dry-run=server", "--set", "csi.name=alone.csi")

@@ -61,7 +61,7 @@ csi:
   enabled: true
   # Each release in one Kubernetes cluster needs its own.
   name: gfs.csi
-  # The directory for volumes and snapshots. Never change it while there are any.
+  # The directory for volumes and snapshots. It cannot change while there are volumes.
   root: /kubernetes
   kubeletDir: /var/lib/kubelet
   # A directory of the nodes that the mount option cache_dir may name.

@@ -28,6 +28,34 @@
 {{- if and (not .Values.external.masters) (gt (len $first) 63) }}
 {{- fail (print $first " exceeds 63 characters; choose a shorter release name or namespace") }}
 {{- end }}
+{{- /* A value that is left out of an upgrade changes too. Each remedy deletes what shows the old one. */}}
+{{- $remedy := print "if you mean it, first run: kubectl -n " .Release.Namespace " delete" }}
+{{- $masters := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-master") }}
+{{- if and $masters .Values.external.masters }}
+{{- fail (printf "external.masters would stop this release's servers; %s statefulset/%s-master" $remedy .Release.Name) }}
+{{- end }}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace (print .Release.Name "-controller") }}
+{{- $driver := first .spec.template.spec.containers }}
+{{- $hasOwnCluster := contains (include "gfs.masterDomain" $) (first $driver.env).value }}
+{{- $changed := "" }}
+{{- range $volume := (lookup "v1" "PersistentVolume" "" "").items }}
+{{- $csi := $volume.spec.csi | default dict }}
+{{- if and $volume.spec.claimRef (has (print "--name=" $csi.driver) $driver.command) }}
+{{- if not $.Values.csi.enabled }}
+{{- $changed = "csi.enabled" }}
+{{- else if ne $csi.driver $.Values.csi.name }}
+{{- $changed = "csi.name" }}
+{{- else if not (or $hasOwnCluster $.Values.external.masters) }}
+{{- $changed = "external.masters" }}
+{{- else if not (or (hasPrefix "/" $csi.volumeHandle) (has (print "--root=" (clean $.Values.csi.root)) $driver.command)) }}
+{{- $changed = "csi.root" }}
+{{- end }}
+{{- if $changed }}
+{{- fail (printf "changing %s would cut off the volume %s; keep the value, or %s deployment/%s-controller" $changed $volume.metadata.name $remedy $.Release.Name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- /*
 Kubernetes replaces no mounter, and a master only when the one before is ready, which takes a group.
 An upgrade therefore cannot repair pods that never start, as after a wrong first image.
