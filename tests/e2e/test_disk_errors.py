@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from cluster import MIB, random_bytes
+from coding import DIR, chunks, make_coded, put_coded
 from waiting import SLOW, wait_until
 
 IMAGE_BYTES = 256 * MIB
@@ -118,3 +119,55 @@ def test_reads_that_fail(disk, make_cluster):
     wait_until(lambda: why(cluster, bad) == "", "it is well")
     for path, data in files.items():
         assert cluster.get_bytes(path) == data
+
+
+QUICK = ["--repair-grace-s", "1", "--lease-ms", "1000", "--balance-margin", "100"]
+
+
+def make_read_only(cluster, disk, server):
+    """As ext4 does after an error. The server notices that at its next write."""
+    subprocess.run(["mount", "-o", "remount,abort", disk.path], check=True)
+
+    def is_noticed():
+        cluster.ctl("--timeout", "1", "put", "--force", "--goal", len(cluster.servers), "-",
+                    "/probe", stdin=b"x")
+        return why(cluster, server).startswith("failing")
+    wait_until(is_noticed, "its server says that it fails", 30)
+
+
+@pytest.mark.root
+def test_a_part_on_a_read_only_disk_is_rebuilt(disk, make_cluster):
+    cluster = make_coded(make_cluster, "2+1", 3, master_options=QUICK, server_options=SERVER)
+    data = random_bytes(MIB)
+    put_coded(cluster, data, f"{DIR}/f", "2+1")
+    bad = cluster.add_server("--host", "bad", data=os.path.join(disk.path, "data"))
+    cluster.wait_servers_up(4)
+    spare = cluster.servers[0]
+    cluster.ok("drain", "--wait", spare.addr)
+    make_read_only(cluster, disk, bad)
+    cluster.ok("undrain", spare.addr)
+    cluster.ctl("rm", "--now", "/probe")
+    cluster.ok("drain", bad.addr)
+    wait_until(lambda: {replica["addr"] for part in chunks(cluster, f"{DIR}/f")[0]["parts"]
+                        for replica in part["replicas"] if replica["state"] == "ok"} >= {spare.addr},
+               "the part is on the spare server", 30)
+    bad.kill()
+    cluster.servers[1].kill()
+    assert cluster.get_bytes(f"{DIR}/f") == data
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("goal", [1, 2])
+def test_the_last_replica_is_rescued_from_a_read_only_disk(disk, make_cluster, goal):
+    cluster = make_cluster(servers=goal - 1, master_options=QUICK, server_options=SERVER)
+    bad = cluster.add_server(data=os.path.join(disk.path, "data"))
+    cluster.wait_servers_up(goal)
+    data = random_bytes(MIB + 1)
+    cluster.put_bytes(data, "/f", "--goal", goal)
+    make_read_only(cluster, disk, bad)
+    for server in cluster.servers[:goal - 1]:
+        server.kill()
+    new = {cluster.add_server() for _ in range(goal)}
+    wait_until(lambda: set(cluster.replicas("/f")[0]) >= new, "the new servers have it", 30)
+    bad.kill()
+    assert cluster.get_bytes("/f") == data

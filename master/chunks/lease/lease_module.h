@@ -23,6 +23,10 @@ bool service_awaits_replicas(const struct service *service, const struct lease_c
 void service_lease_chunk(const struct service *service, const struct chunk *chunk,
                          const uint16_t *exclude, size_t exclude_count,
                          struct lease_chunk *ret_chunk);
+/* Adds servers that copy the chunk during the round, up to `total` members. Those on other machines
+ * come first. */
+void service_lease_add_joining(struct service *service, const struct chunk *chunk, uint32_t total,
+                               struct lease_chunk *inout_chunk);
 enum lease_members {
     LEASE_MEMBERS_UNCHANGED,
     LEASE_MEMBERS_ADDED, /* *inout_chunk now has enough servers that join the round */

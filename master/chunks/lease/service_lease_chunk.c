@@ -77,9 +77,8 @@ static bool shares_machine(const struct registry *registry, const struct lease_c
     return false;
 }
 
-/* Adds servers that copy the chunk during the round, those on other machines first. */
-static void add_joining(struct service *service, const struct chunk *chunk, uint32_t total,
-                        struct lease_chunk *inout_chunk)
+void service_lease_add_joining(struct service *service, const struct chunk *chunk, uint32_t total,
+                               struct lease_chunk *inout_chunk)
 {
     const struct spread_policy policy = service_spread_policy(service, chunk);
     const struct placement_want want = {.copies = inout_chunk->copies,
@@ -129,7 +128,7 @@ enum lease_members service_lease_add_members(struct service *service, const stru
     /* Without a writable replica, the others stay as sources until the writer reports them. */
     uint8_t kept = writable > 0 ? writable : up.count;
     next.count = kept;
-    add_joining(service, chunk, kept - writable + up.copies, &next);
+    service_lease_add_joining(service, chunk, kept - writable + up.copies, &next);
     if ((uint32_t)(writable + next.count - kept) < needed) {
         return writable + full >= needed ? LEASE_MEMBERS_FULL : LEASE_MEMBERS_UNCHANGED;
     }

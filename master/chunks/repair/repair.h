@@ -23,8 +23,8 @@
  *   More good replicas than wanted: TRIM, a lease round of those that stay. Only when each of them
  *   has made the new version durable the one left out is stale, and may be deleted.
  *
- *   A part of a coded chunk is moved in the same way. One that has no good replica is rebuilt from
- * k of its siblings instead, and its class follows from how many of them are spare.
+ *   A part of a coded chunk is moved in the same way. One that has no good replica, or whose server
+ *   fails, is rebuilt from k parts instead. Its class follows from how many of them are spare.
  *
  * Invariants:
  * - Of the parts of one chunk, one at a time is copied, rebuilt or trimmed.
@@ -273,6 +273,7 @@ struct repair_effect {
     uint32_t max_bytes;
     bool strict;          /* JOIN: all that are good must take part */
     bool rebuilt;         /* JOIN: the target's replica is complete, and has no source */
+    bool rescues;         /* JOIN: as in struct repair_copy */
     uint32_t first_block; /* REBUILD: the cell of the part to go on with */
     uint64_t attempt;     /* REBUILD */
 };
@@ -340,6 +341,7 @@ struct repair_copy {
     uint16_t sources[CODE_DATA_MAX];
     uint8_t source_count;
     bool rebuilds;
+    bool rescues; /* the source has the last replica, and may be unable to store a version */
     uint8_t cls;
     uint8_t state;
     bool calling; /* a slice or round is under way */

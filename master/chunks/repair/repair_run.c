@@ -190,15 +190,33 @@ static enum repair_plan plan_copy(struct repair *repair, const struct repair_vie
     return plan;
 }
 
+/* A copy needs its source twice: to read it, and to raise its version in the round. */
+static bool has_reliable_source(const struct repair *repair, const struct repair_view *view,
+                                const struct repair_health *health)
+{
+    for (uint32_t i = 0; i < health->good.count; i++) {
+        const struct registry_server *server = health->good.servers[i];
+        if (!registry_is_failing(server) &&
+            view->now_ms >= repair->slots[server->slot].avoid_until_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool start_copy(struct repair *repair, const struct repair_view *view,
                        const struct chunk *chunk, const struct repair_verdict *verdict)
 {
     const struct repair_health *health = &verdict->health;
     enum repair_class cls = verdict->cls;
+    uint32_t sound = health->staying.count + health->draining;
+    bool is_stranded = cls != REPAIR_BALANCE && !has_reliable_source(repair, view, health);
+    bool rebuilds =
+        chunk_is_part(chunk) && (sound + health->failing == 0 || (is_stranded && !health->lost));
     struct repair_copy copy = {
         .handle = chunk->handle,
-        .rebuilds =
-            chunk_is_part(chunk) && health->staying.count + health->draining + health->failing == 0,
+        .rebuilds = rebuilds,
+        .rescues = !rebuilds && is_stranded && (sound == 0 || health->good.count == 1),
         .relieves = cls == REPAIR_BALANCE,
         .cls = (uint8_t)cls,
         .state = REPAIR_COPYING,
@@ -388,6 +406,7 @@ static void make_effect(struct repair *repair, const struct repair_view *view,
         .kind = copy->rebuilds && copy->state == REPAIR_COPYING ? REPAIR_EFFECT_REBUILD
                                                                 : KINDS[copy->state],
         .rebuilt = copy->rebuilds,
+        .rescues = copy->rescues,
         .first_block = copy->blocks_done,
         .attempt = copy->began_ms,
         .handle = copy->handle,
@@ -515,6 +534,9 @@ void repair_joined(struct repair *repair, const struct repair_view *view, uint64
         repair_meter_add(&repair->copies_ended, METER_UNIT, view->now_ms);
         end_copy(repair, copy, class_now(view, handle));
     } else if (err == GFS_ERR_STALE_HANDLE || ++copy->joins >= JOINS_MAX) {
+        if (!copy->rebuilds && (err == GFS_ERR_NO_REPLICA || copy->rescues)) {
+            repair->slots[copy->source].avoid_until_ms = view->now_ms + AVOID_MS;
+        }
         fail_copy(repair, view, copy);
     } else {
         /* Perhaps a good one did not answer: in the end the round goes on without it. Not for a

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/process/process.h"
+#include "master/chunks/compare/compare_module.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/placement/placement_module.h"
 #include "master/chunks/replicas/replicas.h"
@@ -262,6 +263,142 @@ static void round_ended(struct op *op, enum gfs_err err, const struct lease_gran
 }
 
 /* A round with a grant at its end, so that the primary tells the others what is settled. */
+static enum gfs_err ask_round(struct service *service, const struct repair_effect *effect,
+                              const struct lease_chunk *state)
+{
+    if (lease_is_moving(service_leases(service), state->handle)) {
+        return GFS_ERR_BUSY;
+    }
+    struct repair_round *round = calloc(1, sizeof(*round));
+    if (round == NULL) {
+        return GFS_ERR_NO_MEMORY;
+    }
+    round->op.service = service;
+    round->op.leased = round_ended;
+    round->effect = *effect;
+    enum gfs_err err =
+        lease_ask(service_leases(service), state, state->version, &round->op.waiter, loop_now_ms());
+    if (err != GFS_OK) {
+        free(round);
+    }
+    return err;
+}
+
+/*
+ * A rescue replaces a last replica whose server cannot store a new version, and so cannot be
+ * fenced. While no lease is out, the replica cannot change either. So the target synchronizes with
+ * it at the present version, and takes its place in the round.
+ */
+struct rescue {
+    struct loop_task task;
+    struct service *service;
+    struct repair_effect effect;
+    uint32_t version;
+    enum gfs_err err;
+};
+
+/* An earlier leader's leases are not in the table. */
+static bool may_be_written(const struct service *service, uint64_t handle)
+{
+    return lease_is_live(service_leases(service), handle) ||
+           loop_now_ms() < module_servers(service)->started_ms + service_options(service)->lease_ms;
+}
+
+static enum gfs_err begin_rescue_round(const struct rescue *rescue)
+{
+    struct service *service = rescue->service;
+    const struct repair_effect *effect = &rescue->effect;
+    const struct chunkmap *map = ns_chunkmap(service_ns(service));
+    struct chunk *chunk = service_live_chunk(service, effect->handle);
+    if (chunk == NULL || !chunk_has_replicas(map, chunk)) {
+        return GFS_ERR_STALE_HANDLE;
+    }
+    if (chunk->version != rescue->version || may_be_written(service, effect->handle)) {
+        return GFS_ERR_BUSY;
+    }
+    enum chunk_location_state found;
+    if (rescue->err == GFS_ERR_STALE_VERSION &&
+        chunk_find_location(map, chunk, effect->target, &found) &&
+        found == CHUNK_LOCATION_INCOMING) { /* a failed round has raised its version */
+        service_delete_replica(service, chunk, effect->target);
+        return GFS_ERR_STALE_HANDLE;
+    }
+    if (rescue->err != GFS_OK) {
+        return rescue->err;
+    }
+    struct lease_chunk state;
+    service_lease_chunk(service, chunk, NULL, 0, &state);
+    state.replicas[0] = effect->target;
+    state.count = 1;
+    service_lease_add_joining(service, chunk, service_least_members(service, state.copies), &state);
+    return ask_round(service, effect, &state);
+}
+
+static void rescue_arrived(struct loop_task *task)
+{
+    struct rescue *rescue = container_of(task, struct rescue, task);
+    struct service *service = rescue->service;
+    if (!service_is_stopping(service)) {
+        enum gfs_err err = begin_rescue_round(rescue);
+        if (err != GFS_OK) {
+            round_outcome(service, &rescue->effect, err);
+        }
+        service_run_effects(service);
+        loop_timer_arm(&module_repair(service)->timer, 0);
+    }
+    free(rescue);
+}
+
+static void rescue_synced(void *arg, const struct rpc_answer *answer)
+{
+    struct rescue *rescue = arg;
+    rescue->err = answer->err;
+    loop_post(service_loop(rescue->service), &rescue->task);
+}
+
+static enum gfs_err begin_rescue(struct service *service, const struct repair_effect *effect,
+                                 const struct chunk *chunk)
+{
+    const struct registry_server *source = registry_get(service_registry(service), effect->source);
+    const struct registry_server *target = registry_get(service_registry(service), effect->target);
+    if (!target->up || may_be_written(service, chunk->handle)) {
+        return GFS_ERR_BUSY;
+    }
+    struct rescue *rescue = need_memory(sizeof(*rescue));
+    *rescue = (struct rescue){.task.fn = rescue_arrived,
+                              .service = service,
+                              .effect = *effect,
+                              .version = chunk->version};
+    Gfs__SyncChunkRequest msg = GFS__SYNC_CHUNK_REQUEST__INIT;
+    msg.handle = chunk->handle;
+    msg.version = chunk->version;
+    msg.source = (char *)source->addr;
+    msg.source_host = (char *)source->host;
+    const struct token_wanted wanted = {target->link, source,      TOKEN_READ,
+                                        msg.handle,   msg.version, 0};
+    uint8_t token[TOKEN_BYTES];
+    msg.token = token_fill_make(service_parts(service)->mint, &wanted, token);
+    const struct rpc_call_args args = {
+        .type = GFS_MSG_SYNC_CHUNK,
+        .msg = &msg.base,
+        .timeout_ms = (uint32_t)service_options(service)->sync_timeout_ms,
+        .done = rescue_synced,
+        .arg = rescue,
+    };
+    service_note_copy(service, chunk, effect->target);
+    rpc_call(target->link, &args);
+    return GFS_OK;
+}
+
+static uint8_t count_sound(const struct service *service, const struct lease_chunk *state)
+{
+    uint8_t count = 0;
+    for (uint8_t i = 0; i < state->count; i++) {
+        count += !registry_is_failing(registry_get(service_registry(service), state->replicas[i]));
+    }
+    return count;
+}
+
 static enum gfs_err begin_round(struct service *service, const struct repair_effect *effect)
 {
     const struct chunk *chunk = service_live_chunk(service, effect->handle);
@@ -274,7 +411,14 @@ static enum gfs_err begin_round(struct service *service, const struct repair_eff
         if ((state.count == 0 && !effect->rebuilt) || state.count == LAYOUT_SERVERS_MAX) {
             return GFS_ERR_NO_REPLICA;
         }
-        state.least = effect->strict ? state.count + 1 : 0;
+        bool is_alone = state.count == 1 && state.replicas[0] == effect->source;
+        if (effect->rescues && (is_alone || count_sound(service, &state) == 0) &&
+            lease_lists_slot(state.replicas, state.count, effect->source) &&
+            registry_get(service_registry(service), effect->source)->load.read_only) {
+            return begin_rescue(service, effect, chunk);
+        }
+        state.count = effect->rebuilt ? 0 : state.count; /* it replaces the part's old replica */
+        state.least = effect->strict ? count_sound(service, &state) + 1 : 0;
         state.bad = state.join = effect->rebuilt ? 0 : (uint16_t)(1u << state.count);
         state.replicas[state.count++] = effect->target;
     } else {
@@ -284,23 +428,7 @@ static enum gfs_err begin_round(struct service *service, const struct repair_eff
         /* One that does not answer may be the only one on its machine. */
         state.least = state.count;
     }
-    if (lease_is_moving(service_leases(service), state.handle)) {
-        return GFS_ERR_BUSY;
-    }
-
-    struct repair_round *round = calloc(1, sizeof(*round));
-    if (round == NULL) {
-        return GFS_ERR_NO_MEMORY;
-    }
-    round->op.service = service;
-    round->op.leased = round_ended;
-    round->effect = *effect;
-    enum gfs_err err =
-        lease_ask(service_leases(service), &state, state.version, &round->op.waiter, loop_now_ms());
-    if (err != GFS_OK) {
-        free(round);
-    }
-    return err;
+    return ask_round(service, effect, &state);
 }
 
 /* ---- turns --------------------------------------------------------------------------------- */
