@@ -323,3 +323,22 @@ def test_a_drain_considers_the_policies_of_every_file(make_cluster, policy, tmp_
     cluster.ok("policy", "set", DIR, *policy.split())
     cluster.put_bytes(DATA, FILE)
     assert "would survive only" in cluster.fails("drain", "host:machine1").err
+
+
+def test_new_machines_in_one_rack_do_not_take_the_parts_of_the_other_racks(make_cluster):
+    cluster = make_cluster(servers=0, master_options=[*MASTER_OPTIONS, "--repair-grace-s", "0"])
+    for machine in ("a1", "a1", "b1", "b1", "c1", "c1"):
+        cluster.add_server("--host", machine, "--rack", machine[0])
+    cluster.wait_servers_up(6)
+    cluster.ok("policy", "set", "/", "code=2+4", "racks=3")
+    put_coded(cluster, DATA, "/f", "2+4")
+    for machine in ("a2", "a3", "a4"):
+        cluster.add_server("--host", machine, "--rack", "a")
+    cluster.wait_servers_up(9)
+
+    def is_at_rest():
+        repair = cluster.json("repair")
+        return (repair["superfluous_removed"] > 0 and not repair["copies"]
+                and not cluster.json("why", chunks(cluster, "/f")[0]["handle"])["planned"])
+    wait_until(is_at_rest, "the parts have moved", 30)
+    assert fact(cluster, "/f", "survives").endswith("2 racks")

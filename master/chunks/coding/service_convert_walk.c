@@ -63,11 +63,12 @@ static bool is_unsafe(const struct planner *planner, const struct chunk *chunk,
            repair_is_unsafe(&planner->view, chunk, health, planner->file.plan.promised);
 }
 
-/* Repair finds a chunk's label through its owner. A lease may still be that of the former one. */
+/* Repair finds a chunk's label and racks through its owner. A lease may be the former one's. */
 static void adopt_if_labelled(const struct planner *planner, const struct chunk *chunk)
 {
     struct namespace *ns = service_ns(planner->service);
-    if (planner->file.policy.label != 0 && ns_chunk_owner(ns, chunk) == NULL &&
+    bool asks = planner->file.policy.label != 0 || planner->file.policy.racks > 2;
+    if (asks && ns_chunk_owner(ns, chunk) == NULL &&
         !lease_is_known(service_leases(planner->service), chunk->handle)) {
         (void)ns_chunk_adopt(ns, planner->file.inode,
                              chunkmap_find(ns_chunkmap(ns), chunk->handle));

@@ -15,6 +15,9 @@ uint32_t part_cost(const struct spread *others, struct code code, struct spread_
     if (!registry_has_label(server, policy.label)) {
         cost |= policy.racks > 2 ? 1U : 1U << 8; /* PART_RACK_LIMIT saves only one rack */
     }
+    if (policy.racks > 2 && rack_uses >= part_rack_limit(code, policy.racks - 1)) {
+        cost |= PART_RACK_SHARE;
+    }
     bool needs_rack = policy.racks != 1 || policy.label == spread_strict_label(policy.label);
     return needs_rack && rack_uses >= code.parity ? cost | PART_RACK_LIMIT : cost;
 }

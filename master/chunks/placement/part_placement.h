@@ -17,6 +17,7 @@
 /* The flags of a cost, the gravest first. */
 #define PART_BARRED     (1U << 26) /* by the server, the machine or required encryption */
 #define PART_RACK_LIMIT (1U << 24) /* the rack has m others */
+#define PART_RACK_SHARE (1U << 23) /* or as many as a policy of more than two racks allows */
 
 /* Ranks a server for a part, the lowest first: by the flags, then by the other parts on its
  * machine, then by the label and those in its rack. others: the servers of the other parts. */

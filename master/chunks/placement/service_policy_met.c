@@ -220,10 +220,12 @@ struct spread_policy service_spread_policy(const struct service *service, const 
     const struct namespace *ns = service_ns(service);
     const struct chunkmap *map = ns_chunkmap(service_ns(service));
     struct spread_policy policy = {.label = service_chunk_label(ns, chunk)};
-    if (policy.label == spread_strict_label(policy.label)) {
+    bool needs_racks = ns_says_racks(ns) || policy.label != spread_strict_label(policy.label);
+    const struct inode *owner = needs_racks ? ns_chunk_owner(ns, chunk) : NULL;
+    if (owner == NULL) {
         return policy;
     }
-    policy.racks = ns_placement(ns, ns_chunk_owner(ns, chunk)).racks;
+    policy.racks = ns_placement(ns, owner).racks;
     uint32_t ref =
         chunk_is_part(chunk) ? chunk_stripe_set(map, chunk)->holder : chunkmap_ref(map, chunk);
     if (chunkmap_at(map, ref)->references > 1) {

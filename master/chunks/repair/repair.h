@@ -113,7 +113,7 @@ struct repair_view {
     const bool *assumed_down;    /* by slot; NULL: none */
     const struct heat *heat;     /* NULL: nothing is hot */
     const struct voters *voters; /* NULL: no replicas are known to differ */
-    /* NULL: nobody asks for any label. */
+    /* NULL: no policy sets a label or racks. */
     struct spread_policy (*label_of)(const void *arg, const struct chunk *chunk);
     const void *label_arg;
     struct repair_pool pools[REPAIR_POOLS_MAX];

@@ -140,10 +140,12 @@ void repair_view_init(struct repair_view *ret_view, const struct chunkmap *map,
 
 struct spread_policy repair_policy_of(const struct repair_view *view, const struct chunk *chunk)
 {
-    if (chunk->encrypted || view->label_of == NULL) {
-        return (struct spread_policy){.label = chunk->encrypted ? LABEL_ENCRYPTED : 0};
+    struct spread_policy policy = {0};
+    if (view->label_of != NULL) {
+        policy = view->label_of(view->label_arg, chunk);
     }
-    return view->label_of(view->label_arg, chunk);
+    policy.label = chunk->encrypted ? LABEL_ENCRYPTED : policy.label;
+    return policy;
 }
 
 struct topology_search repair_search(const struct repair_view *view, const struct chunk *chunk,

@@ -75,7 +75,7 @@ void service_view_get(const struct service *service, struct service_view *cache,
     }
     ret_view->heat = service_heat(service);
     ret_view->voters = module_voters(service);
-    if (ns_says_label(service_ns(service))) {
+    if (ns_says_label(service_ns(service)) || ns_says_racks(service_ns(service))) {
         ret_view->label_of = label_of;
         ret_view->label_arg = service;
     }

@@ -302,7 +302,7 @@ struct namespace
     uint32_t label_count, events_count; /* likewise */
     ns_observer_fn *observer;
     void *observer_arg;
-    uint32_t code_count; /* of them with a code */
+    uint32_t code_count, racks_count; /* of them with a code, with racks */
     /* Those that anonymous files were made with, since the start. */
     struct ns_placement placements[NS_PLACEMENTS_MAX];
     uint32_t placements_known;

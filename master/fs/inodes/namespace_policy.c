@@ -85,6 +85,8 @@ void policy_count_said(struct namespace *ns, uint32_t was_set, uint32_t is_set)
     ns->label_count -= was_set >> POLICY_LABEL & 1;
     ns->code_count += is_set >> POLICY_CODE & 1;
     ns->code_count -= was_set >> POLICY_CODE & 1;
+    ns->racks_count += is_set >> POLICY_RACKS & 1;
+    ns->racks_count -= was_set >> POLICY_RACKS & 1;
     ns->events_count += is_set >> POLICY_EVENTS & 1;
     ns->events_count -= was_set >> POLICY_EVENTS & 1;
     ns->retention.policies += is_set >> POLICY_RETAIN_S & 1;
@@ -369,6 +371,11 @@ uint16_t policy_placement_at(struct namespace *ns, const struct inode *dir)
 bool ns_says_label(const struct namespace *ns)
 {
     return ns->label_count > 0;
+}
+
+bool ns_says_racks(const struct namespace *ns)
+{
+    return ns->racks_count > 0;
 }
 
 bool ns_says_code(const struct namespace *ns)

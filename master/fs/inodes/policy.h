@@ -79,6 +79,7 @@ uint64_t ns_label(const struct namespace *ns, const struct inode *inode);
 const char *ns_label_word(const struct namespace *ns, const struct inode *dir);
 /* Whether any directory sets a label. */
 bool ns_says_label(const struct namespace *ns);
+bool ns_says_racks(const struct namespace *ns);
 /* Whether any directory sets `code`, be it to none. */
 bool ns_says_code(const struct namespace *ns);
 
