@@ -4,15 +4,19 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
+from cluster import MIB, random_bytes
+from coding import MASTER_OPTIONS, put_coded
 from test_python import gfs
 from waiting import wait_until
 
 POLICIES_MAX = 64
 
 
-def start(make_cluster, machines):
+def start(make_cluster, machines, *options):
     """The first letter of a machine names its rack."""
-    cluster = make_cluster(servers=0)
+    cluster = make_cluster(servers=0, master_options=options)
     for machine in machines:
         cluster.add_server("--host", machine, "--rack", machine[0])
     cluster.wait_servers_up(len(machines))
@@ -158,3 +162,43 @@ def test_the_drain_of_a_stopped_server_ends_when_repair_has_replaced_its_replica
     cluster.add_server("--host", "a4", "--rack", "a")
     wait_until(lambda: drain()["drained"], "it is drained")
     assert cluster.json("df")["under_replicated_chunks"] == 0
+
+
+def wait_for_obstacle(cluster, text):
+    wait_until(lambda: text in cluster.ok("servers", "--problems").text, "the drain is blocked")
+
+
+@pytest.mark.parametrize("code, machines", [("none", "a1 a1 a2 a3"), ("2+2", "a1 a1 a2 a3 a4")])
+def test_a_drain_waits_for_the_machine_that_keeps_files_spread(make_cluster, code, machines):
+    cluster = start(make_cluster, machines.split(), *MASTER_OPTIONS)
+    cluster.ok("policy", "set", "/", f"code={code}")
+    put_coded(cluster, random_bytes(MIB), "/f", code)
+    cluster.add_server("--host", "a9", "--rack", "a")
+    cluster.wait_servers_up(len(cluster.servers))
+    cluster.ok("maintenance", "--for", "1h", "host:a9")
+    cluster.ok("drain", "host:a2")
+    wait_for_obstacle(cluster, "the other machines or racks are full, down or in maintenance")
+    assert cluster.json("repair")["copies_done"] == 0
+    cluster.ok("maintenance", "--end", "host:a9")
+    cluster.ok("drain", "--wait", "host:a2")
+    assert "2 machines" in cluster.json("why", "/f")["facts"]["survives"]
+
+
+def test_a_drain_says_that_it_waits_for_a_missing_part(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2", "a3"], *MASTER_OPTIONS)
+    cluster.ok("policy", "set", "/", "code=2+1", "goal=2")
+    put_coded(cluster, random_bytes(MIB), "/f", "2+1")
+    cluster.add_server("--host", "a1", "--rack", "a")
+    cluster.servers[2].kill()
+    cluster.wait_servers_up(3)
+    cluster.ok("drain", cluster.servers[0].addr)
+    wait_for_obstacle(cluster, "other parts are missing")
+
+
+def test_a_drain_is_refused_if_the_code_would_no_longer_survive_a_rack(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2", "a3", "b1", "b2"], *MASTER_OPTIONS)
+    cluster.ok("policy", "set", "/", "code=2+2")
+    put_coded(cluster, random_bytes(MIB), "/f", "2+2")
+    assert "0 racks, instead of" in cluster.fails("drain", "host:b2").err
+    cluster.ok("policy", "set", "/", "racks=2")
+    cluster.ok("drain", "--wait", "host:b2")

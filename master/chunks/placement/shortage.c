@@ -118,6 +118,8 @@ const char *shortage_name(enum shortage shortage)
         [SHORTAGE_SPACE] = "no_space",
         [SHORTAGE_ENCRYPTION] = "too_few_encrypted_servers",
         [SHORTAGE_PARTS] = "too_few_servers",
+        [SHORTAGE_SPREAD] = "too_few_servers",
+        [SHORTAGE_REBUILD] = "too_few_servers",
     };
     return NAMES[shortage];
 }
@@ -147,6 +149,15 @@ void shortage_describe(enum shortage shortage, const struct registry *registry,
     case SHORTAGE_SERVERS:
     case SHORTAGE_PARTS:
         describe_too_few(registry, assumed_down, shortage == SHORTAGE_PARTS, ret_text);
+        break;
+    case SHORTAGE_SPREAD:
+        snprintf(ret_text, SHORTAGE_TEXT_BYTES,
+                 "the other machines or racks are full, down or in maintenance; restore, forget or "
+                 "drain their chunkservers, or add one");
+        break;
+    case SHORTAGE_REBUILD:
+        snprintf(ret_text, SHORTAGE_TEXT_BYTES,
+                 "other parts are missing, and must return or be rebuilt first; see gfsctl repair");
         break;
     case SHORTAGE_SPACE:
         snprintf(ret_text, SHORTAGE_TEXT_BYTES,

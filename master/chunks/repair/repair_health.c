@@ -192,6 +192,61 @@ enum repair_misplaced repair_misplaced(const struct repair_view *view, const str
     return REPAIR_WELL_PLACED;
 }
 
+/* ---- drains -------------------------------------------------------------------------------- */
+
+static struct safety safety_with(const struct repair_parts *parts,
+                                 const struct registry_server *server)
+{
+    struct spread servers = parts->servers;
+    if (servers.count < SPREAD_SERVERS_MAX) {
+        spread_add(&servers, server);
+    }
+    return safety_of(&servers, parts->code.parity);
+}
+
+bool repair_keeps_spread(const struct chunk *chunk, const struct repair_health *health,
+                         struct spread_policy policy, const struct registry_server *server)
+{
+    uint32_t racks = policy.racks != 0 ? policy.racks : 2;
+    if (chunk_is_part(chunk)) {
+        struct safety had = safety_with(&health->parts, health->good.servers[0]);
+        had.racks = min_u64(had.racks, racks - 1);
+        return !part_is_barred(&health->parts.servers, health->parts.code, server) &&
+               safety_meets(safety_with(&health->parts, server), had);
+    }
+    const struct spread *staying = &health->staying;
+    const struct spread_score had = spread_score(&health->good, 0, NULL, NULL);
+    const struct spread_score left = spread_score(staying, 0, NULL, NULL);
+    return !spread_has(staying, server) &&
+           (left.machines >= had.machines || spread_machine_uses(staying, server) == 0) &&
+           (left.racks >= min_u64(had.racks, racks) || spread_rack_uses(staying, server) == 0);
+}
+
+enum repair_drain repair_drain_rule(const struct repair_view *view, const struct chunk *chunk,
+                                    const struct repair_health *health)
+{
+    enum repair_drain rule = REPAIR_DRAIN_ANYWHERE;
+    if (health->staying.count >= chunk_copies(chunk) ||
+        health->staying.count + health->draining < chunk_copies(chunk)) {
+        return rule;
+    }
+    const struct spread_policy policy = repair_policy_of(view, chunk);
+    for (size_t i = 0; i < view->registry->count; i++) {
+        const struct registry_server *server = view->registry->servers[i];
+        if (server->forgotten || server->duty == REGISTRY_DRAINING ||
+            !registry_may_hold(server, policy.label) ||
+            !repair_keeps_spread(chunk, health, policy, server)) {
+            continue;
+        }
+        if (repair_is_up(view, server) && registry_takes_chunks(server) &&
+            repair_has_room(server, chunk)) {
+            return REPAIR_DRAIN_KEEPS_SPREAD;
+        }
+        rule = REPAIR_DRAIN_WAITS;
+    }
+    return rule;
+}
+
 /* ---- missing replicas ---------------------------------------------------------------------- */
 
 /* The pool's servers that lack the chunk, full ones included. */
@@ -258,23 +313,28 @@ struct repair_outlook repair_outlook(const struct repair_view *view, const struc
                                      const struct repair_health *health, uint32_t missing,
                                      struct shortage_count *count)
 {
-    if (chunk_is_part(chunk)) {
-        enum shortage shortage =
-            missing > 0 ? repair_part_shortage(view, chunk, health) : SHORTAGE_NONE;
-        count->chunks[shortage]++;
-        count->blocked_bytes += shortage != SHORTAGE_NONE ? chunk->length_bytes : 0;
-        return (struct repair_outlook){shortage == SHORTAGE_NONE, shortage};
-    }
     const struct repair_pool *all = repair_pool_of(view, 0);
     const struct repair_pool *pool = repair_policy_of(view, chunk).label == LABEL_ENCRYPTED
                                          ? repair_pool_of(view, LABEL_ENCRYPTED)
                                          : all;
+    struct repair_outlook outlook = {0};
     struct spread targets;
-    find_targets(view, pool, chunk, &health->staying, missing + 1, &targets);
-    struct repair_outlook outlook = {.has_target = targets.count > 0};
+    targets.count = 0;
+    if (!chunk_is_part(chunk)) {
+        find_targets(view, pool, chunk, &health->staying, missing + 1, &targets);
+    } else if (missing > 0) {
+        outlook.shortage = repair_part_targets(view, chunk, health, &targets);
+    }
+    bool waits = targets.count > 0 && repair_drain_rule(view, chunk, health) == REPAIR_DRAIN_WAITS;
+    targets.count = waits ? 0 : targets.count;
+    outlook.has_target = targets.count > 0;
     uint32_t copies = claim_space(&count->claims, all->free_bytes, chunk, &targets, missing);
     if (copies == missing) {
         outlook.shortage = SHORTAGE_NONE;
+    } else if (waits) {
+        outlook.shortage = SHORTAGE_SPREAD;
+    } else if (chunk_is_part(chunk)) {
+        outlook.shortage = outlook.has_target ? SHORTAGE_SPACE : outlook.shortage;
     } else if (count_without_replica(pool, &health->staying) >= missing) {
         outlook.shortage = SHORTAGE_SPACE;
     } else if (count_without_replica(all, &health->staying) >= missing) {

@@ -145,6 +145,17 @@ struct spread_policy repair_policy_of(const struct repair_view *view, const stru
 struct topology_search repair_search(const struct repair_view *view, const struct chunk *chunk,
                                      const struct repair_health *health,
                                      struct spread_policy policy);
+/* A drain must not crowd a chunk because the servers that would avoid it are unavailable now. */
+enum repair_drain {
+    REPAIR_DRAIN_ANYWHERE, /* it is no drain, or one that was forced */
+    REPAIR_DRAIN_KEEPS_SPREAD,
+    REPAIR_DRAIN_WAITS,
+};
+enum repair_drain repair_drain_rule(const struct repair_view *view, const struct chunk *chunk,
+                                    const struct repair_health *health);
+/* Whether a copy on this server keeps the machines and racks that the draining ones provide. */
+bool repair_keeps_spread(const struct chunk *chunk, const struct repair_health *health,
+                         struct spread_policy policy, const struct registry_server *server);
 uint64_t repair_free_bytes(const struct registry_server *server);
 bool repair_has_room(const struct registry_server *server, const struct chunk *chunk);
 static inline bool repair_is_up(const struct repair_view *view,
@@ -181,9 +192,9 @@ static inline bool repair_lacks_parts(const struct repair_parts *parts)
 enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
                                             const struct chunk *part,
                                             const struct repair_health *health);
-/* Why no server can take the part; NONE: one can. */
-enum shortage repair_part_shortage(const struct repair_view *view, const struct chunk *part,
-                                   const struct repair_health *health);
+/* Adds up to two servers that can take the part. If there is none, returns why. */
+enum shortage repair_part_targets(const struct repair_view *view, const struct chunk *part,
+                                  const struct repair_health *health, struct spread *targets);
 
 struct repair {
     struct repair_queue queue;

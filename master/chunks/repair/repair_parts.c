@@ -143,8 +143,8 @@ enum repair_misplaced repair_part_misplaced(const struct repair_view *view,
 }
 
 /* No sample is sure to have a server that the siblings allow, so this looks at all of them. */
-enum shortage repair_part_shortage(const struct repair_view *view, const struct chunk *part,
-                                   const struct repair_health *health)
+enum shortage repair_part_targets(const struct repair_view *view, const struct chunk *part,
+                                  const struct repair_health *health, struct spread *targets)
 {
     uint64_t label = spread_strict_label(repair_policy_of(view, part).label);
     enum shortage shortage = SHORTAGE_PARTS;
@@ -159,7 +159,7 @@ enum shortage repair_part_shortage(const struct repair_view *view, const struct 
     struct topology_search search =
         repair_search(view, part, health, (struct spread_policy){.label = label});
     const struct registry_server *server;
-    while ((server = topology_search_next(&search)) != NULL) {
+    while (targets->count < 2 && (server = topology_search_next(&search)) != NULL) {
         if (!repair_is_up(view, server) || server->duty != REGISTRY_IN_SERVICE ||
             registry_is_failing(server) || !server->knows_coding ||
             part_is_barred(&health->parts.servers, health->parts.code, server)) {
@@ -170,8 +170,8 @@ enum shortage repair_part_shortage(const struct repair_view *view, const struct 
         } else if (server->load.read_only || !repair_has_room(server, part)) {
             shortage = SHORTAGE_SPACE;
         } else {
-            return SHORTAGE_NONE;
+            spread_add(targets, server);
         }
     }
-    return shortage;
+    return targets->count > 0 ? SHORTAGE_NONE : shortage;
 }

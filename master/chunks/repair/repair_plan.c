@@ -7,6 +7,7 @@ struct subject {
     const struct chunk *chunk;
     struct spread_policy policy;
     struct repair_verdict verdict;
+    enum repair_drain drain;
 };
 
 static void subject_init(struct subject *subject, const struct repair_view *view,
@@ -15,6 +16,7 @@ static void subject_init(struct subject *subject, const struct repair_view *view
     subject->chunk = chunk;
     subject->policy = repair_policy_of(view, chunk);
     repair_judge(view, chunk, &subject->verdict);
+    subject->drain = repair_drain_rule(view, chunk, &subject->verdict.health);
 }
 
 /* The cost of a server for the subject, if that is a part. */
@@ -125,6 +127,10 @@ static bool rank_target(const struct repair_slot *slot, const struct repair_view
 static bool helps(const struct subject *subject, const struct registry_server *target)
 {
     const struct spread *staying = &subject->verdict.health.staying;
+    if (subject->drain != REPAIR_DRAIN_ANYWHERE) {
+        return repair_keeps_spread(subject->chunk, &subject->verdict.health, subject->policy,
+                                   target);
+    }
     if (subject->verdict.cls != REPAIR_SPREAD) {
         return true;
     }

@@ -173,12 +173,18 @@ static bool is_blocked(struct service *service, const struct repair_view *view,
     if (module_drain(service)->awaits_servers) {
         return false;
     }
-    struct repair_health health;
-    repair_health(view, chunk, &health);
-    uint32_t missing =
-        health.staying.count < chunk_copies(chunk) ? chunk_copies(chunk) - health.staying.count : 0;
-    return repair_outlook(view, chunk, &health, missing, &module_drain(service)->shortages)
-               .shortage != SHORTAGE_NONE;
+    struct shortage_count *shortages = &module_drain(service)->shortages;
+    struct repair_verdict verdict;
+    repair_judge(view, chunk, &verdict);
+    const struct repair_health *health = &verdict.health;
+    uint32_t missing = chunk_copies(chunk) - min_u64(health->staying.count, chunk_copies(chunk));
+    if (repair_outlook(view, chunk, health, missing, shortages).shortage != SHORTAGE_NONE) {
+        return true;
+    }
+    bool awaits_parts =
+        chunk_is_part(chunk) && health->draining > 0 && verdict.cls == REPAIR_AWAITED;
+    shortages->chunks[SHORTAGE_REBUILD] += awaits_parts;
+    return awaits_parts;
 }
 
 static bool is_complete_elsewhere(const struct repair_view *view, const struct chunk *chunk)

@@ -46,11 +46,19 @@ static bool is_weakened(const struct registry *registry, const struct registry *
                         const struct safety_policy *policy, char *ret_text, size_t text_bytes)
 {
     const struct safety_plan now = safety_plan(registry, policy);
-    const struct safety_plan then = safety_plan(rest, policy);
+    struct safety_plan then = safety_plan(rest, policy);
+    /* Unless `racks` is set, conversion keeps a code that fits, even if it then loses a rack. */
+    uint64_t label = spread_strict_label(policy->label);
+    struct safety best;
+    if (now.code.data != 0 && now.safety.racks > 0 && policy->racks == 0 &&
+        safety_of_code(rest, now.code, label, 0, &best) &&
+        !safety_of_code(rest, now.code, label, 1, &best)) {
+        then.safety.racks = 0;
+    }
     uint32_t needed = then.code.data != 0 ? code_parts(then.code) : then.copies;
     uint32_t labelled = 0;
     for (size_t i = 0; i < rest->count; i++) {
-        labelled += registry_has_label(rest->servers[i], spread_strict_label(policy->label));
+        labelled += registry_has_label(rest->servers[i], label);
     }
     if (labelled < needed || safety_meets(then.safety, now.safety)) {
         return false;

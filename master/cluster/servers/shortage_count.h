@@ -11,8 +11,10 @@ enum shortage {
     SHORTAGE_SPACE,      /* enough are in service, but they are full */
     SHORTAGE_ENCRYPTION, /* enough are in service, but they do not encrypt */
     SHORTAGE_PARTS,      /* too few for the parts of a coded chunk */
+    SHORTAGE_SPREAD,     /* a drain: those that are available would crowd the chunk */
+    SHORTAGE_REBUILD,    /* a drain: another part of the chunk is missing */
 };
-#define SHORTAGE_KINDS 5u
+#define SHORTAGE_KINDS 7u
 
 #define SHORTAGE_CLAIMS_MAX 24u
 
