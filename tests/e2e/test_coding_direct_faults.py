@@ -148,3 +148,19 @@ def test_parts_need_tokens_and_those_are_renewed(authority, make_cluster):
     with streaming(cluster, data, 5 * MIB):
         pause(3)  # a token lasts for two keys at most
     assert were_direct(cluster, PATH) == [True] and cluster.get_bytes(PATH) == data
+
+
+def test_a_drain_waits_for_the_parts_that_a_client_is_writing(make_cluster):
+    cluster = make_small(make_cluster, "2+1", 3)
+    cluster.ok("policy", "set", DIR, "chunk_size=16M")
+    data = random_bytes(9 * MIB)
+    leaving = cluster.servers[0]
+    with streaming(cluster, data, 8 * MIB):
+        cluster.add_server("--host", "new")
+        cluster.wait_servers_up(4)
+        cluster.ok("drain", leaving.addr)
+        wait_until(lambda: "1 lease or upload" in cluster.ok("servers").text, "it waits")
+    cluster.ok("drain", "--wait", leaving.addr)
+    leaving.kill()
+    cluster.servers[1].kill()
+    assert cluster.get_bytes(PATH) == data

@@ -39,6 +39,8 @@ struct convert_verdict service_convert_verdict(struct service *service, const st
  * of a new file, or 0. */
 struct code service_direct_code(const struct service *service, const struct inode *inode,
                                 uint32_t goal);
+/* Adds the parts that clients are writing to the running count of each draining server. */
+void service_direct_count_drained(const struct service *service);
 /* The stages `check` and `apply` of STRIPES_COMMIT. */
 enum gfs_err service_direct_check(struct op *op, struct request *request) GFS_MUST_CHECK;
 enum gfs_err service_direct_commit(struct op *op, struct request *request) GFS_MUST_CHECK;

@@ -77,6 +77,19 @@ static struct registry_server *server_of(const struct service *service,
     return server != NULL && !server->forgotten ? server : NULL;
 }
 
+void service_direct_count_drained(const struct service *service)
+{
+    for (const struct reserved *reservation = module_direct(service)->by_first; reservation != NULL;
+         reservation = reservation->hh.next) {
+        for (uint32_t i = 0; i < code_parts(reservation->code); i++) {
+            struct registry_server *server = server_of(service, reservation, i);
+            if (server != NULL && server->up && server->drain_counting) {
+                server->counting.open++;
+            }
+        }
+    }
+}
+
 /* ---- records ------------------------------------------------------------------------------- */
 
 static void make_key(uint64_t first, uint8_t ret_key[KEY_BYTES])

@@ -35,7 +35,8 @@ static void why_draining(const struct service *service, const struct registry_se
                  left->blocked, left->chunks, left->chunks == 1 ? "" : "s", advice);
     } else if (!server->up && !server->known) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
-                 "draining: it is down, and has not registered since the master started");
+                 "draining: it is down, and has not registered since the master started; start it, "
+                 "or gfsctl forget it");
     } else if (!server->up && left->chunks > 0) {
         snprintf(ret_why, SERVICE_WHY_BYTES,
                  "draining: it is down; %" PRIu64
@@ -45,8 +46,8 @@ static void why_draining(const struct service *service, const struct registry_se
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: %" PRIu64 " chunk%s left", left->chunks,
                  left->chunks == 1 ? " is" : "s are");
     } else if (left->open > 0) {
-        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for %" PRIu64 " lease%s to end",
-                 left->open, left->open == 1 ? "" : "s");
+        snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for %" PRIu64 " %s to end",
+                 left->open, left->open == 1 ? "lease or upload" : "leases or uploads");
     } else {
         snprintf(ret_why, SERVICE_WHY_BYTES, "draining: waiting for its full report");
     }

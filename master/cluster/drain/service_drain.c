@@ -7,6 +7,7 @@
 
 #include "common/process/process.h"
 #include "drain.h"
+#include "master/chunks/coding/coding_module.h"
 #include "master/chunks/lease/lease_module.h"
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/repair/repair_module.h"
@@ -238,12 +239,13 @@ static bool save_state(struct service *service, struct registry_server *server, 
 static void end_count(struct service *service)
 {
     bool starting = service_is_starting(service);
+    service_direct_count_drained(service);
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         struct registry_server *server = service_registry(service)->servers[i];
         if (server->duty != REGISTRY_DRAINING || !server->drain_counting) {
             continue;
         }
-        server->counting.open = server->drain_open;
+        server->counting.open += server->drain_open;
         server->counting.shortage = shortage_worst(&module_drain(service)->shortages);
         struct drain *drain = &server->drain;
         bool was_finished = drain_is_finished(drain);
