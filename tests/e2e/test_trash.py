@@ -376,3 +376,26 @@ def test_the_oldest_trash_goes_when_space_is_short(make_cluster, small_disk):
     wait_until(lambda: cluster.chunk_total() == 2, "its chunk is collected")
     cluster.ok("undelete", "/newer")
     assert cluster.get_bytes("/newer") == random_bytes(8 * MIB)
+
+
+@pytest.mark.root
+def test_the_trash_outlasts_a_reboot_of_the_emptiest_server(make_cluster, small_disk):
+    cluster = make_cluster(servers=0, master_options=[*FAST, *ALONE, "--balance-margin", "100"])
+    options = ["--free-min", "1M", "--write-buffer", "1M"]
+    cluster.add_server(*options, data=small_disk("32m"))
+    cluster.wait_servers_up(1)
+    cluster.put_bytes(random_bytes(12 * MIB), "/f")
+    cluster.ok("rm", "/f")
+    large = cluster.add_server(*options, data=small_disk("1g"))
+    cluster.wait_servers_up(2)
+    cluster.ok("set", "trash_free_min", "80")
+    large.kill()
+    cluster.wait_servers_up(1)
+    cluster.ok("mkdir", "/clock")
+    cluster.ok("policy", "set", "/clock", "trash_s=2")
+    cluster.put_bytes(b"", "/clock/f")
+    cluster.ok("rm", "/clock/f")
+    wait_until(lambda: "/clock/f" not in paths(cluster), "the master has had time to evict")
+    assert paths(cluster) == ["/f"]
+    cluster.ok("forget", large.addr)
+    wait_until(lambda: paths(cluster) == [], "the space is gone for good")

@@ -1,6 +1,7 @@
 /* The trash: how long it keeps what is removed, and expiry. */
 #include <stdio.h>
 
+#include "master/chunks/placement/placing.h"
 #include "master/cluster/lineage/lineage_module.h"
 #include "master/cluster/servers/servers_module.h"
 #include "trash.h"
@@ -27,8 +28,9 @@ static void report_evicted(struct service *service, struct service_evicted *sum,
     service_evicted_report(service, sum, cause, text);
 }
 
-void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
-                         uint64_t *ret_used_bytes)
+/* True if so many servers are full that new files cannot be written, even if all others return. */
+static bool count_space(const struct service *service, uint64_t *ret_capacity_bytes,
+                        uint64_t *ret_used_bytes)
 {
     const struct master_options *options = service_options(service);
     uint64_t full_bytes = 0;
@@ -50,7 +52,41 @@ void service_trash_space(const struct service *service, uint64_t *ret_capacity_b
     uint64_t least = min_u64(options->min_replicas, options->goal);
     if (others < least && known >= least) {
         *ret_capacity_bytes = *ret_used_bytes = full_bytes;
+        return true;
     }
+    return false;
+}
+
+void service_trash_space(const struct service *service, uint64_t *ret_capacity_bytes,
+                         uint64_t *ret_used_bytes)
+{
+    (void)count_space(service, ret_capacity_bytes, ret_used_bytes);
+}
+
+/* Adds the space of servers that are down, so that a reboot does not empty the trash. Once a disk
+ * is full, only those that repair waits for count. False: such space is not known. */
+static bool add_absent_space(const struct service *service, uint64_t *capacity_bytes,
+                             uint64_t *used_bytes)
+{
+    const struct registry *registry = service_registry(service);
+    uint64_t grace_ms = service_options(service)->repair_grace_s * 1000;
+    bool has_full = space_count(registry, NULL).full_servers > 0;
+    for (size_t i = 0; i < registry->count; i++) {
+        const struct registry_server *server = registry->servers[i];
+        bool is_awaited = server->duty == REGISTRY_MAINTENANCE ||
+                          registry_may_come_back(server, loop_now_ms(), grace_ms);
+        if (server->up || server->forgotten || server->duty == REGISTRY_DRAINING ||
+            (has_full && !is_awaited)) {
+            continue;
+        }
+        const struct registry_load *load = &server->load;
+        if (load->capacity_bytes == 0) {
+            return false;
+        }
+        *capacity_bytes += load->capacity_bytes;
+        *used_bytes += load->read_only ? load->capacity_bytes : load->used_bytes;
+    }
+    return true;
 }
 
 /* When free space is below the minimum, frees entries early. True: more are needed. */
@@ -60,11 +96,13 @@ static bool make_space(struct service *service)
     struct service_trash *trash = module_trash(service);
     uint64_t capacity = 0, used = 0, given = 0, now_ms = loop_now_ms();
     struct ns_counters before;
-    service_trash_space(service, &capacity, &used);
+    bool is_known =
+        count_space(service, &capacity, &used) || add_absent_space(service, &capacity, &used);
     uint64_t wanted =
         pressure_wants(&trash->pressure, capacity, used, options->trash_free_min, now_ms);
     ns_counters(service_ns(service), &before);
-    bool evicts = wanted > 0 && before.kept_entries > 0 && !service_is_starting(service);
+    bool evicts =
+        is_known && wanted > 0 && before.kept_entries > 0 && !service_is_starting(service);
     if (evicts) {
         given = ns_trash_give_back(service_ns(service), wanted, PRESSURE_LOOK, service_wall_ms(),
                                    service_changes(service));
