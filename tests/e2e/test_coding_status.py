@@ -247,3 +247,17 @@ def test_parts_that_cannot_leave_plain_disks_are_stalled(make_cluster, folder):
     set_code(cluster, "2+1")
     wait_coded(cluster, FILE, "2+1")
     assert set(part_servers(cluster, chunks(cluster, FILE)[0])) == encrypting
+
+
+def test_a_scrub_fails_for_a_file_that_cannot_be_read(make_cluster):
+    cluster = make_coded(make_cluster, "2+1", 3)
+    put_coded(cluster, random_bytes(MIB), f"{DIR}/f", "2+1")
+    cluster.put_bytes(b"x", "/f", "--goal", "1")
+    [[holder]] = cluster.replicas("/f")
+    holder.kill()
+    cluster.wait_servers_up(2)
+    assert "no replica" in cluster.fails("scrub", "/f").err
+    cluster.ok("scrub", f"{DIR}/f")
+    next(server for server in cluster.servers if server is not holder).kill()
+    cluster.wait_servers_up(1)
+    assert "too few parts" in cluster.fails("scrub", f"{DIR}/f").err

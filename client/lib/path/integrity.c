@@ -10,6 +10,7 @@
 #include "client/lib/session/session.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
+#include "common/coding/coding.h"
 #include "master.pb-c.h"
 #include "path.h"
 
@@ -399,27 +400,53 @@ struct scrubbed {
     uint64_t replicas, bad;
 };
 
+/* Sets *inout_is_lost if too little of the chunk could be checked to read it. */
+static enum gfs_err scrub_layout(struct gfs *fs, const char *path, Gfs__ChunkInfo chunk,
+                                 struct scrubbed *scrubbed, bool *inout_is_lost)
+{
+    const Gfs__Stripes *stripes = chunk.stripes;
+    uint64_t before = scrubbed->replicas;
+    enum gfs_err err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
+    *inout_is_lost |= chunk.length > 0 && scrubbed->replicas == before &&
+                      (stripes == NULL || stripes->has_overlay);
+    struct code code;
+    if (stripes == NULL || !code_from_number(stripes->code, &code)) {
+        return err;
+    }
+    /* A part is scrubbed like a chunk with the same index and length. */
+    uint32_t missing = 0;
+    for (uint32_t i = 0; err == GFS_OK && i < MIN(stripes->n_parts, code_parts(code)); i++) {
+        const Gfs__Part *part = stripes->parts[i];
+        chunk.handle = part->handle;
+        chunk.version = part->version;
+        chunk.replicas = part->replicas;
+        chunk.n_replicas = part->n_replicas;
+        before = scrubbed->replicas;
+        err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
+        missing += scrubbed->replicas == before && code_part_bytes(code, stripes->length, i) > 0;
+    }
+    *inout_is_lost |= missing > code.parity;
+    return err;
+}
+
 static enum gfs_err scrub_once(struct gfs *fs, const char *path, void *out)
 {
     struct scrubbed *scrubbed = out;
     Gfs__ChunksReply *all = NULL;
     *scrubbed = (struct scrubbed){0};
     enum gfs_err err = file_chunks_at(fs, "chunks of", path, false, &all);
+    bool is_lost = false;
     for (size_t i = 0; err == GFS_OK && i < all->n_chunks; i++) {
-        Gfs__ChunkInfo chunk = *all->chunks[i];
-        err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
-        /* A part is scrubbed like a chunk with the same index and length. */
-        for (size_t k = 0; err == GFS_OK && chunk.stripes != NULL && k < chunk.stripes->n_parts;
-             k++) {
-            const Gfs__Part *part = chunk.stripes->parts[k];
-            chunk.handle = part->handle;
-            chunk.version = part->version;
-            chunk.replicas = part->replicas;
-            chunk.n_replicas = part->n_replicas;
-            err = scrub_chunk(fs, path, &chunk, &scrubbed->replicas, &scrubbed->bad);
-        }
+        err = scrub_layout(fs, path, *all->chunks[i], scrubbed, &is_lost);
     }
     gfs__chunks_reply__free_unpacked(all, NULL);
+    if (err == GFS_OK && is_lost && scrubbed->bad == 0) {
+        return failure_set(
+            GFS_ERR_NO_REPLICA,
+            "scrub %s: a chunk has no replica, or too few parts, on the chunkservers "
+            "that are up",
+            path);
+    }
     return err;
 }
 
