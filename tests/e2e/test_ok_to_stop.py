@@ -8,6 +8,8 @@ import pytest
 from cluster import MIB, random_bytes
 from coding import DIR, make_coded, put_coded
 from masters import GroupCluster, in_use
+from test_disk_hangs import DELAY_MS, add_slow_reader, connected, read_of, wait_hangs
+from test_full_replicas import fill_servers
 from test_http import get
 from waiting import wait_until
 
@@ -79,3 +81,39 @@ def test_the_masters_keep_their_majority(group):
     wait_until(lambda: not may_stop(group, second.addr), "the leader misses it")
     assert "only 1 of 3 masters" in group.fails("ok-to-stop", second.addr).err
     assert may_stop(group, first.addr)
+
+
+def test_a_full_server_does_not_keep_chunks_writable(make_cluster):
+    cluster = make_cluster(servers=3)
+    cluster.put_bytes(DATA, "/f")
+    full, other, _ = cluster.servers
+    fill_servers(cluster, [full.addr])
+    cluster.wait_replicas_ok("/f", 3)
+    assert may_stop(cluster, full.addr) and not may_stop(cluster, other.addr)
+
+
+def test_a_hanging_server_does_not_keep_chunks_readable(make_cluster, folder):
+    cluster = make_cluster(servers=2, server_options=["--scrub-rate", "0"])
+    slow, handle = add_slow_reader(cluster, os.path.join(folder, "delays"), b"data", DELAY_MS,
+                                   "--disk-hang-ms", "2000")
+    with connected(slow) as sock:
+        sock.sendall(read_of(handle, 1))
+        wait_hangs(cluster, slow, True)
+        first, second = (server.addr for server in cluster.servers[:2])
+        assert cluster.json("whatif", "--down", first, "--down", second)["lost"] == 1
+        assert not may_stop(cluster, first)
+    slow.kill()
+
+
+def test_two_parts_of_a_machine_are_rebuilt_on_its_other_disks(make_cluster):
+    cluster = make_cluster(servers=0, master_options=["--code-min-bytes", "1"])
+    for machine in "aabb":
+        cluster.add_server("--host", machine)
+    cluster.wait_servers_up(4)
+    cluster.ok("policy", "set", "/", "code=2+2")
+    put_coded(cluster, DATA, "/f", "2+2")
+    for machine in "aa":
+        cluster.add_server("--host", machine)
+    cluster.wait_servers_up(6)
+    first, second = (server.addr for server in cluster.servers[:2])
+    assert cluster.json("whatif", "--down", first, "--down", second)["blocked"] is None

@@ -17,10 +17,11 @@
 struct whatif {
     struct op *op;
     Gfs__WhatifReply *reply;
-    bool away[REGISTRY_SERVERS_MAX]; /* in maintenance, so about to go down, and not named */
+    bool away[REGISTRY_SERVERS_MAX]; /* in maintenance or hanging, and not named */
     bool down[REGISTRY_SERVERS_MAX]; /* those and the named ones */
     struct repair_view now, then;    /* with and without the named ones */
     struct shortage_count shortages;
+    uint32_t writable_now; /* servers */
 };
 
 /* ---- the servers named ----------------------------------------------------------------------- */
@@ -56,7 +57,10 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
     }
     const struct registry *registry = service_registry(whatif->op->service);
     for (size_t i = 0; i < registry->count; i++) {
-        whatif->away[i] = !whatif->down[i] && registry->servers[i]->duty == REGISTRY_MAINTENANCE;
+        const struct registry_server *server = registry->servers[i];
+        whatif->writable_now += registry_takes_chunks(server);
+        whatif->away[i] =
+            !whatif->down[i] && (server->duty == REGISTRY_MAINTENANCE || server->load.hangs);
         whatif->down[i] |= whatif->away[i];
     }
     return GFS_OK;
@@ -139,7 +143,15 @@ static void count_rebuilds(struct whatif *whatif, const struct stripe_set *set)
         if (then.staying.count > 0 || part->length_bytes == 0) {
             continue;
         }
+        /* A part that is rebuilt leaves its old machine. */
         struct spread *others = &then.parts.servers;
+        const struct spread all = *others;
+        others->count = 0;
+        for (uint32_t k = 0; k < all.count; k++) {
+            if (all.servers[k]->up && !whatif->down[all.servers[k]->slot]) {
+                spread_add(others, all.servers[k]);
+            }
+        }
         for (uint32_t k = 0; k < taken.count && others->count < SPREAD_SERVERS_MAX; k++) {
             spread_add(others, taken.servers[k]);
         }
@@ -168,6 +180,18 @@ static void count_repair(struct whatif *whatif, const struct chunk *chunk,
     }
 }
 
+/* Writes leave servers that are full or failing, if enough others have space. */
+static bool stops_writes(const struct whatif *whatif, const struct repair_health *then,
+                         uint64_t needed)
+{
+    uint32_t writable = 0;
+    for (uint32_t i = 0; i < then->good.count; i++) {
+        writable += !then->good.servers[i]->load.read_only;
+    }
+    return then->good.count < needed || (writable < needed && whatif->writable_now >= needed &&
+                                         whatif->reply->servers_left < needed);
+}
+
 static void look(struct whatif *whatif, const struct chunk *chunk)
 {
     Gfs__WhatifReply *reply = whatif->reply;
@@ -180,7 +204,8 @@ static void look(struct whatif *whatif, const struct chunk *chunk)
     struct redundancy left = redundancy_of(whatif->then.map, chunk, &then);
     uint64_t needed = service_options(whatif->op->service)->min_replicas;
     needed = needed < chunk_copies(chunk) ? needed : chunk_copies(chunk);
-    bool is_unavailable = chunk_has_replicas(whatif->then.map, chunk) && then.good.count < needed;
+    bool is_unavailable =
+        chunk_has_replicas(whatif->then.map, chunk) && stops_writes(whatif, &then, needed);
     bool is_endangered = redundancy_copies(left) == 1 && left.wanted > 1;
     reply->affected++;
     /* A layout that has one copy to spare may use it. */
