@@ -202,3 +202,12 @@ def test_a_drain_is_refused_if_the_code_would_no_longer_survive_a_rack(make_clus
     assert "0 racks, instead of" in cluster.fails("drain", "host:b2").err
     cluster.ok("policy", "set", "/", "racks=2")
     cluster.ok("drain", "--wait", "host:b2")
+
+
+def test_a_lower_goal_leaves_no_last_replica_on_a_server_in_maintenance(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2"])
+    cluster.put_bytes(random_bytes(4 * MIB), "/f", "--goal", "2", "--chunk-size", "1M")
+    cluster.ok("maintenance", "--for", "1h", "host:a2")
+    cluster.ok("setgoal", "1", "/f")
+    cluster.wait_replicas_ok("/f", 1)
+    cluster.ok("ok-to-stop", "host:a2")

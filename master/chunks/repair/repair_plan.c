@@ -391,6 +391,9 @@ static bool goes_first(const struct repair_slot *slots, const struct repair_view
     if (order != 0) {
         return order > 0;
     }
+    if ((one->duty == REGISTRY_MAINTENANCE) != (other->duty == REGISTRY_MAINTENANCE)) {
+        return one->duty == REGISTRY_MAINTENANCE; /* it is about to be stopped */
+    }
     if (one->slow != other->slow) {
         return one->slow;
     }
