@@ -211,3 +211,11 @@ def test_a_lower_goal_leaves_no_last_replica_on_a_server_in_maintenance(make_clu
     cluster.ok("setgoal", "1", "/f")
     cluster.wait_replicas_ok("/f", 1)
     cluster.ok("ok-to-stop", "host:a2")
+
+
+def test_a_blocked_drain_points_to_the_goals_that_cannot_be_lowered(make_cluster):
+    cluster = start(make_cluster, ["a1", "a2", "a3"])
+    cluster.put_bytes(b"x", "/f")
+    cluster.ok("rm", "/f")
+    cluster.ok("drain", "host:a3")
+    wait_for_obstacle(cluster, "(trash and snapshots keep theirs)")
