@@ -294,6 +294,7 @@ struct rescue {
     struct service *service;
     struct repair_effect effect;
     uint32_t version;
+    struct layout layout; /* a fill writes to an overlay without a lease */
     enum gfs_err err;
 };
 
@@ -313,7 +314,10 @@ static enum gfs_err begin_rescue_round(const struct rescue *rescue)
     if (chunk == NULL || !chunk_has_replicas(map, chunk)) {
         return GFS_ERR_STALE_HANDLE;
     }
-    if (chunk->version != rescue->version || may_be_written(service, effect->handle)) {
+    const struct layout layout = chunk_layout(map, chunk);
+    if (chunk->version != rescue->version || layout.first_part != rescue->layout.first_part ||
+        layout.striping.filled != rescue->layout.striping.filled ||
+        may_be_written(service, effect->handle)) {
         return GFS_ERR_BUSY;
     }
     enum chunk_location_state found;
@@ -368,7 +372,8 @@ static enum gfs_err begin_rescue(struct service *service, const struct repair_ef
     *rescue = (struct rescue){.task.fn = rescue_arrived,
                               .service = service,
                               .effect = *effect,
-                              .version = chunk->version};
+                              .version = chunk->version,
+                              .layout = chunk_layout(ns_chunkmap(service_ns(service)), chunk)};
     Gfs__SyncChunkRequest msg = GFS__SYNC_CHUNK_REQUEST__INIT;
     msg.handle = chunk->handle;
     msg.version = chunk->version;
