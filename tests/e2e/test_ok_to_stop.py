@@ -93,15 +93,20 @@ def test_a_full_server_does_not_keep_chunks_writable(make_cluster):
 
 
 def test_a_hanging_server_does_not_keep_chunks_readable(make_cluster, folder):
-    cluster = make_cluster(servers=2, server_options=["--scrub-rate", "0"])
+    cluster = make_cluster(servers=2, master_options=["--lease-ms", "1000"],
+                           server_options=["--scrub-rate", "0"])
     slow, handle = add_slow_reader(cluster, os.path.join(folder, "delays"), b"data", DELAY_MS,
                                    "--disk-hang-ms", "2000")
+    wait_until(lambda: cluster.json("why", f"{handle:016x}")["facts"]["lease"] == "none",
+               "no lease is left that could move, and make its replica stale")
     with connected(slow) as sock:
         sock.sendall(read_of(handle, 1))
         wait_hangs(cluster, slow, True)
         first, second = (server.addr for server in cluster.servers[:2])
         assert cluster.json("whatif", "--down", first, "--down", second)["lost"] == 1
         assert not may_stop(cluster, first)
+        assert "1 under-replicated" in cluster.fails("fsck").text
+        wait_until(lambda: "1 degraded" in cluster.ctl("status").text, "status counts it")
     slow.kill()
 
 

@@ -157,7 +157,7 @@ struct repair_health {
     uint32_t awaited; /* current replicas on servers that are expected back */
     /* These are false for a chunk without committed data. */
     bool lost;           /* no good replica of those that it needs, or fewer than k good parts */
-    bool under;          /* fewer replicas than the goal, or a part is not good */
+    bool under;          /* it lacks a replica or a part on a sound disk */
     bool on_one_machine; /* although the goal is above 1 */
 };
 void repair_health(const struct repair_view *view, const struct chunk *chunk,

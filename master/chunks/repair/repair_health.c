@@ -58,7 +58,8 @@ void repair_health(const struct repair_view *view, const struct chunk *chunk,
     bool has_data = !chunk_released(chunk) && chunk->length_bytes > 0;
     bool needs_replicas = has_data && has_replicas;
     ret_health->lost = needs_replicas && ret_health->good.count == 0;
-    ret_health->under = needs_replicas && ret_health->good.count < chunk_copies(chunk);
+    ret_health->under =
+        needs_replicas && ret_health->staying.count + ret_health->draining < chunk_copies(chunk);
     ret_health->on_one_machine =
         needs_replicas && !ret_health->lost && chunk_copies(chunk) > 1 && one_machine;
 
@@ -67,7 +68,7 @@ void repair_health(const struct repair_view *view, const struct chunk *chunk,
     if (has_data && parts->code.data != 0) {
         ret_health->lost =
             (ret_health->lost && !chunk_is_part(chunk)) || parts->good < parts->code.data;
-        ret_health->under = ret_health->under || parts->good < code_parts(parts->code);
+        ret_health->under = ret_health->under || parts->sound < code_parts(parts->code);
     }
 }
 

@@ -34,7 +34,8 @@ static struct explain_health judge_replicas(const struct repair_view *view,
         judged.misplaced = repair_misplaced(view, chunk, health);
     }
     judged.found =
-        found_bit(GFS__CHECK_FOUND__FOUND_UNDER, judged.good < judged.wanted) |
+        found_bit(GFS__CHECK_FOUND__FOUND_UNDER,
+                  health->staying.count + health->draining < judged.wanted) |
         found_bit(GFS__CHECK_FOUND__FOUND_OVER, judged.good > most) |
         found_bit(GFS__CHECK_FOUND__FOUND_LOST, judged.good == 0) |
         found_bit(GFS__CHECK_FOUND__FOUND_CORRUPT, health->replicas[CHUNK_LOCATION_CORRUPT] > 0) |
