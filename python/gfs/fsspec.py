@@ -48,12 +48,12 @@ from fsspec.utils import isfilelike, stringify_path
 
 from . import _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, FileTransaction, Reader, TextWriter, Writer, info_of
-from ._local_files import COPY_BYTES
 from .client import Client, _new_mode, check_options, connect, default_master
 from .errors import GfsError
 from .file import BUFFER_BYTES, RawFile, sync_at_exit
 from .values import Attr, OpenFlags
 
+COPY_BYTES = _local_files.COPY_BYTES
 FILE_THREADS = 8
 _FSSPECS = ("skip_instance_cache", "use_listings_cache", "listings_expiry_time", "max_paths", "asynchronous",
             "loop")  # options that fsspec has for all file systems
