@@ -96,6 +96,28 @@ def test_versions_locks_and_keys_come_along(pair, mode):
     assert key["access_key"] not in pair.sync().b.ok("s3", "key", "ls").text
 
 
+@pytest.mark.parametrize("name", ["bucket", "bucket/a"])
+def test_a_standby_can_be_a_versioned_bucket_or_a_folder_in_one(sides, name):
+    pair = Pair(sides)
+    clients = []
+    for side in sides:
+        side.ok("mkdir", "-p", pair.top)
+        side.ok("chmod", "1777", pair.top)
+        key = side.json("s3", "key", "add", "ann", "--uid", "1000", "--directory", pair.top)
+        clients.append(side.s3(pair.top, key))
+        clients[-1].create_bucket(Bucket="bucket", ObjectLockEnabledForBucket=True)
+    pair.top = pair / name
+    try:
+        clients[0].put_object(Bucket="bucket", Key="a/k", Body=b"first")
+        pair.a.ok("chmod", "755", os.path.dirname(pair.top))
+        pair.start("--force")
+        clients[0].put_object(Bucket="bucket", Key="a/k", Body=b"second")
+        pair.sync()
+        assert clients[1].get_object(Bucket="bucket", Key="a/k")["Body"].read() == b"second"
+    finally:
+        pair.end()
+
+
 def test_locked_files_follow_what_the_primary_allows(pair):
     def hold(name, state):
         pair.a.ok("retention", "set", pair / name, f"legal_hold={state}")

@@ -240,7 +240,9 @@ bool ns_is_version(const struct namespace *ns, struct inode *file)
 bool ns_version_at(const struct namespace *ns, const struct ns_resolved *at,
                    struct ns_object *ret_object, struct ns_version *ret_version)
 {
-    return at->inode != NULL && at->dir != NULL && bucket_above(ns, at->dir) != NULL &&
+    /* A name in a snapshot has no entry. */
+    return at->inode != NULL && !ns_is_view(at->inode) && at->dir != NULL &&
+           bucket_above(ns, at->dir) != NULL &&
            version_of_entry(ns, entries_lookup(ns, at->dir, &at->name), ret_object, ret_version);
 }
 
