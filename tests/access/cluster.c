@@ -19,6 +19,11 @@ static const Gfs__AccessKeyRecord *key_at(const void *arg, size_t index)
     return NULL;
 }
 
+static bool follows(const void *cluster, uint64_t pair)
+{
+    return cluster != &world.clusters[world.primary];
+}
+
 struct signin_step cluster_step(struct cluster *cluster)
 {
     struct signin_step step = {.accounts = &cluster->accounts,
@@ -31,7 +36,8 @@ struct signin_step cluster_step(struct cluster *cluster)
                                .key_at = key_at,
                                .arg = cluster,
                                .is_standby = cluster != &world.clusters[world.primary],
-                               .has_standby = cluster != &world.clusters[world.primary],
+                               .follows = follows,
+                               .cluster = cluster,
                                .has_format_5 = true};
     for (size_t i = 0; i < sizeof(step.random); i++) {
         step.random[i] = (uint8_t)rand_r(&world.seed);

@@ -289,6 +289,39 @@ def test_the_standby_of_a_directory_lifts_no_restriction_of_its_primary(sides):
     assert user(a, "eve")[0] == user(b, "eve")[0] == ""
 
 
+def test_no_other_primary_lifts_a_restriction(sides):
+    a, b = sides
+    with two_sides() as (c, _):
+        for side in a, c:
+            side.ok("user", "add", "eve")
+        first, second = Pair(sides, "/first").start(), Pair((c, b), "/second").start()
+        a.ok("user", "disable", "eve")
+        first.sync()
+        for command in "enable", "disable", "enable", "disable":
+            c.ok("user", command, "eve")
+            assert user(second.sync().b, "eve")[0] == "the user is disabled"
+        a.ok("user", "enable", "eve")
+        first.sync()
+        assert user(second.sync().sync().b, "eve")[0] == "the user is disabled"
+        c.ok("user", "enable", "eve")
+        assert user(second.sync().b, "eve")[0] == ""
+
+
+def test_a_directory_that_follows_a_whole_cluster_keeps_its_denies(sides):
+    a, b = sides
+    a.ok("user", "add", "dana")
+    a.ok("s3", "policy", "add", "keep", "-", stdin=DENY.encode())
+    a.ok("user", "attach", "dana", "keep")
+    a.ok("replication", "start", "/", b.ok("replication", "token", "/site").text.strip())
+    assert "no differences" in b.ok("replication", "verify", "/site").text
+    name, = user(b, "dana")[2]
+    assert b.ok("s3", "policy", "show", name).json() == json.loads(DENY)
+    assert "primary's cluster" in b.fails("user", "detach", "dana", name).err
+    b.ok("replication", "token", "/other")
+    b.ok("replication", "promote", "--force", "/site")
+    b.ok("user", "detach", "dana", name)
+
+
 def test_the_standby_of_a_directory_knows_linked_people_and_joined_groups(sides):
     a, b = sides
     with Provider() as provider:

@@ -59,7 +59,7 @@ static bool fetch_teams(const struct run *run)
         return false;
     }
     if (format >= RESTRICTIONS_FORMAT) {
-        err = account_list_for_standby(ctl->fs, &run->accounts->teams);
+        err = account_list_for_standby(ctl->fs, is_whole(run), &run->accounts->teams);
     } else if (run->round == NULL || is_whole(run)) {
         err = account_list(ctl->fs, 0, &run->accounts->teams);
     }

@@ -192,7 +192,7 @@ static void add_account(struct slice *slice, const struct tree *side, Gfs__Accou
     add_item(slice, side, kind, account->id + 1, &set);
 }
 
-/* Only a pair of / may read the accounts. Webhooks matter only to buckets. */
+/* Only a pair of two roots has the same accounts. Webhooks matter only to buckets. */
 static bool add_items(struct slice *slice, const struct tree *side, bool has_buckets)
 {
     struct run run = {.ctl = side->ctl, .source = *side, .target = slice->run.target};
@@ -202,7 +202,8 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
     Gfs__CaStatus *roster = NULL;
     Gfs__StatusReply *status = NULL;
     Gfs__Accounts *accounts = NULL;
-    bool is_whole = strcmp(slice->run.source.path, "/") == 0;
+    bool is_whole =
+        strcmp(slice->run.source.path, "/") == 0 && strcmp(slice->run.target.path, "/") == 0;
     bool is_done =
         keys_load(&run, &keys) && keys != NULL &&
         data_check(run.ctl, ca_list(fs, GFS_MSG_CA_NAMES, &roster)) &&

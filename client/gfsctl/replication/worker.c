@@ -184,6 +184,11 @@ static bool copy(struct worker *worker, const char *from, struct archive_round *
     const struct archive_operand source = {.ctl = &worker->peer.ctl, .path = from};
     const struct archive_operand target = {.ctl = &worker->ctl, .path = worker->info->path};
     struct refresher refresher;
+    /* Another pair's primary may have lifted a restriction that this one has too. */
+    if (worker->accounts_version != worker->info->accounts_version) {
+        worker->accounts_version = worker->info->accounts_version;
+        archive_accounts_release(&worker->accounts);
+    }
     refresher_start(&refresher, source, target, round, worker->info->state);
     bool is_done = archive_replicate(source, target, round, &worker->accounts);
     refresher_stop(&refresher);

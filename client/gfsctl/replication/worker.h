@@ -27,7 +27,8 @@ struct worker {
     char *credential;    /* as the masters have it */
     Gfs__PairInfo *info; /* as of the last step */
     struct archive_accounts accounts;
-    uint64_t failed, rejects; /* snapshots whose files could not be copied, once and twice */
+    uint64_t accounts_version; /* of this cluster, before those were copied */
+    uint64_t failed, rejects;  /* snapshots whose files could not be copied, once and twice */
     char first_missing[ARCHIVE_NAME_BYTES];
     char first_failure[2 * ARCHIVE_NAME_BYTES]; /* a name that was not copied, and a cause */
     uint64_t visit_all_us;             /* when locked names and lost chunks are looked for again */

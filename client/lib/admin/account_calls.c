@@ -58,9 +58,10 @@ enum gfs_err account_list(struct gfs *fs, enum account_kind kind, Gfs__Accounts 
     return list_pages(fs, msg, ret_all);
 }
 
-enum gfs_err account_list_for_standby(struct gfs *fs, Gfs__Accounts **ret_all)
+enum gfs_err account_list_for_standby(struct gfs *fs, bool is_whole, Gfs__Accounts **ret_all)
 {
     Gfs__AccountsRequest msg = GFS__ACCOUNTS_REQUEST__INIT;
     msg.as_stored = msg.for_standby = true;
+    msg.for_directory = !is_whole;
     return list_pages(fs, msg, ret_all);
 }

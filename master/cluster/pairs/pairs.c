@@ -45,11 +45,15 @@ bool service_holds_standby(const struct service *service, const struct inode *di
     return has_pair_below(service, dir, true);
 }
 
-bool service_has_standby(const struct service *service)
+size_t service_count_standbys(const struct service *service, uint64_t pair)
 {
-    struct inode *root = NULL;
-    return ns_inode(service_ns(service), NS_ROOT_INODE, &root) == GFS_OK &&
-           has_pair_below(service, root, true);
+    const struct service_pairs *pairs = module_pairs(service);
+    size_t count = 0;
+    for (size_t i = 0; i < pairs->count; i++) {
+        const Gfs__PairState *state = pairs->list[i].record->state;
+        count += !state->is_primary && (pair == 0 || state->id == pair);
+    }
+    return count;
 }
 
 bool service_is_whole_standby(const struct service *service)

@@ -274,6 +274,9 @@ void service_pairs_describe(struct op *op, const struct pair *pair, bool hides_p
     ret_info->is_joined = pair->record->credential.len > 0;
     ret_info->is_served = service_pairs_is_served(op->service, pair);
     ret_info->has_lost_chunks = service_replica_counts(op->service).lost > 0;
+    if (service_count_standbys(op->service, 0) > 1) {
+        ret_info->accounts_version = module_accounts(op->service)->change_count;
+    }
     ret_info->is_peer_demoted =
         pair->peer_own != 0 && pair->peer_own != pair->record->state->common;
     if (!hides_paths) {

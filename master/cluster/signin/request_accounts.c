@@ -240,11 +240,12 @@ static Gfs__Account *copy(struct op *op, const struct signin_step *step,
                           const Gfs__AccountsRequest *msg, const char *top, Gfs__Account account)
 {
     bool is_copied = !account_is_built_in(account.id);
+    bool is_whole = strcmp(top, "/") == 0 && !msg->for_directory;
     if (account.id[0] == ACCOUNT_KEY) {
         is_copied = msg->for_standby && key_requests_is_inside(account.document, top);
-    } else if (strcmp(top, "/") != 0 && account.id[0] == ACCOUNT_USER) {
+    } else if (!is_whole && account.id[0] == ACCOUNT_USER) {
         return copy_user(op, step, account);
-    } else if (strcmp(top, "/") != 0) {
+    } else if (!is_whole) {
         return account.id[0] == ACCOUNT_POLICY && signin_passes_on(&account)
                    ? copy_policy(op, account)
                    : NULL;

@@ -293,6 +293,11 @@ static const Gfs__AccessKeyRecord *key_at(const void *arg, size_t index)
     return index < keys->count ? keys->list[index].record : NULL;
 }
 
+static bool follows(const void *service, uint64_t pair)
+{
+    return service_count_standbys(service, pair) > 0;
+}
+
 struct signin_step service_signin_step(struct service *service, char *ret_detail)
 {
     struct signin_step step = {.accounts = module_accounts(service),
@@ -301,7 +306,8 @@ struct signin_step service_signin_step(struct service *service, char *ret_detail
                                .key_at = key_at,
                                .arg = module_keys(service)};
     step.is_standby = service_is_whole_standby(service);
-    step.has_standby = service_has_standby(service);
+    step.follows = follows;
+    step.cluster = service;
     char unused[RPC_DETAIL_MAX_BYTES];
     step.has_format_5 = service_upgrade_check(service, RECORD_FORMAT_5, "", unused) == GFS_OK;
     uuid_make(step.random);

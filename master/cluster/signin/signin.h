@@ -18,8 +18,10 @@ struct signin_step {
     /* Some users have only S3 keys. NULL: there are no more. */
     const Gfs__AccessKeyRecord *(*key_at)(const void *arg, size_t index);
     const void *arg;
-    bool is_standby;  /* of a whole cluster */
-    bool has_standby; /* of any directory */
+    bool is_standby; /* of a whole cluster */
+    /* Whether this cluster is the standby of that pair, or with 0 of any. */
+    bool (*follows)(const void *cluster, uint64_t pair);
+    const void *cluster;
     bool has_format_5;
     uint64_t pair; /* of a directory, while the records of its primary are merged; or 0 */
     ProtobufCBinaryData encrypted_secret; /* the request's client_secret */
@@ -37,6 +39,8 @@ bool signin_is_taken(const struct signin_step *step, uint32_t number, bool only_
 uint32_t signin_free_number(const struct signin_step *step, const char *seed);
 /* Also gives a new user or group its entry in the CA's names. */
 enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *account) GFS_MUST_CHECK;
+/* Whether it is a restriction from a primary that this cluster still follows. */
+bool signin_is_imposed(const struct signin_step *step, const Gfs__AccountSetting *setting);
 
 /* ---- signin_person.c ---- */
 /* REQUIRES: the token is verified. ACCESS. */

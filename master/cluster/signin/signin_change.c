@@ -93,7 +93,8 @@ static enum gfs_err save_setting(struct edit *edit, Gfs__AccountSetting setting,
                                  enum account_state state)
 {
     const Gfs__AccountSetting *known = account_find_setting(&edit->account, &setting);
-    setting.is_copy = known != NULL && known->is_copy && edit->step->has_standby;
+    setting.is_copy = known != NULL && signin_is_imposed(edit->step, known);
+    setting.pair = setting.is_copy ? known->pair : 0;
     if (setting.is_copy && may_widen(edit, &setting, state)) {
         return ca_refuse(&edit->step->ca, GFS_ERR_STANDBY,
                          "a standby's primary has restricted the user; run this in the primary's "

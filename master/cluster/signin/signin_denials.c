@@ -57,6 +57,8 @@ static void change(const struct signin_step *step, struct account_draft *draft,
                    Gfs__AccountSetting setting, enum account_state state)
 {
     if (account_state(&draft->account, &setting) != state) {
+        setting.is_copy = setting.kind == SETTING_POLICY && state == ACCOUNT_ON;
+        setting.pair = step->pair;
         account_draft_change(draft, &setting, state, step->now_ms);
     }
 }

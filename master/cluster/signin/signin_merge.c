@@ -4,7 +4,7 @@
 #include "signin.h"
 
 struct merge {
-    const struct accounts *accounts;
+    const struct signin_step *step;
     const Gfs__Account *known, *other;
     unsigned flags;
     bool lifts; /* it undoes a later change, which may have taken access away */
@@ -38,13 +38,21 @@ static bool restricts(const struct merge *merge, const Gfs__Account *account,
 {
     enum account_state state = account_state(account, setting);
     return (state != ACCOUNT_UNSET || account_find_setting(account, setting) != NULL) &&
-           accounts_only_restricts(merge->accounts, setting, state);
+           accounts_only_restricts(merge->step->accounts, setting, state);
 }
 
 /* The primary's setting may replace a later one. A backup with that must not bring it back. */
 static int64_t overriding_ms(int64_t known_ms, int64_t other_ms)
 {
     return other_ms > known_ms ? other_ms : known_ms + 1;
+}
+
+static bool is_of_another_pair(const struct merge *merge, const Gfs__AccountSetting *setting)
+{
+    const struct signin_step *step = merge->step;
+    const Gfs__AccountSetting *known = account_find_setting(merge->known, setting);
+    return step->pair != 0 && known != NULL && known->pair != 0 && known->pair != step->pair &&
+           signin_is_imposed(step, known);
 }
 
 static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
@@ -61,6 +69,7 @@ static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
     setting.is_copy = merge->flags == (SIGNIN_FROM_PRIMARY | SIGNIN_ONLY_RESTRICTIONS) &&
                       restricts(merge, other, &setting) &&
                       (!is_echo || state != account_state(known, &setting));
+    setting.pair = merge->step->pair;
     if ((merge->flags & SIGNIN_FROM_PRIMARY) && !is_echo) {
         takes |= restricts(merge, other, &setting) || !restricts(merge, known, &setting);
     }
@@ -68,12 +77,12 @@ static void merge_setting(struct merge *merge, Gfs__AccountSetting setting)
         takes &= restricts(merge, known, &setting) && account_find_setting(other, &setting) != NULL;
         state = ACCOUNT_UNSET;
     }
-    if (!takes || setting.kind == SETTING_RECORD) {
+    if (!takes || setting.kind == SETTING_RECORD || is_of_another_pair(merge, &setting)) {
         return;
     }
     merge->lifts |=
         known_ms > other_ms &&
-        accounts_may_widen(merge->accounts, &setting, account_state(known, &setting), state);
+        accounts_may_widen(merge->step->accounts, &setting, account_state(known, &setting), state);
     /* Where both agree, the later time stays, or an older change would undo it. */
     if (state != account_state(known, &setting) || other_ms > known_ms) {
         account_draft_set(&merge->result, &setting, state, overriding_ms(known_ms, other_ms));
@@ -253,7 +262,7 @@ static void merge_parts(struct merge *merge, bool with_policies)
 
 bool signin_would_lift(const struct signin_step *step, const Gfs__Account *other)
 {
-    struct merge merge = {.accounts = step->accounts,
+    struct merge merge = {.step = step,
                           .known = accounts_stored(step->accounts, other->id),
                           .other = other,
                           .flags = SIGNIN_FROM_PRIMARY};
@@ -268,10 +277,7 @@ static enum gfs_err merge_into(const struct signin_step *step, const Gfs__Accoun
 {
     const Gfs__Account *stored = accounts_stored(step->accounts, other->id);
     const Gfs__Account known = stored != NULL ? *stored : blank_for(step, other);
-    struct merge merge = {.accounts = step->accounts,
-                          .known = &known,
-                          .other = other,
-                          .flags = flags};
+    struct merge merge = {.step = step, .known = &known, .other = other, .flags = flags};
     Gfs__Account *result = &merge.result.account;
     struct signin_denials denials;
     merge_parts(&merge, with_policies);

@@ -120,3 +120,8 @@ enum gfs_err signin_put(const struct signin_step *step, const Gfs__Account *acco
     }
     return err == GFS_OK ? accounts_put(step->accounts, &stored, step->ca.changes) : err;
 }
+
+bool signin_is_imposed(const struct signin_step *step, const Gfs__AccountSetting *setting)
+{
+    return setting->is_copy && step->follows(step->cluster, setting->pair);
+}

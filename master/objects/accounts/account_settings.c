@@ -157,6 +157,7 @@ static void note_time(Gfs__Account *account, const Gfs__AccountSetting *setting,
     *slot = account_setting(setting->kind, setting->gid, setting->policy);
     slot->changed_ms = ms;
     slot->is_copy = setting->is_copy;
+    slot->pair = setting->is_copy ? setting->pair : 0;
     account->changed_ms = account->settings_ms =
         ms > account->changed_ms ? ms : account->changed_ms;
 }
