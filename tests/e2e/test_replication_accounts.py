@@ -164,6 +164,18 @@ def test_a_key_that_was_removed_on_the_standby_stays_so_until_it_is_imported(sid
     assert keys(b) == {other, "annsbackup"}
 
 
+def test_keys_that_were_removed_before_the_pairing_come_along(sides):
+    a, b = sides
+    key = add_key(a, "ann", "--uid", 2000)
+    Pair(sides, "/buckets").start().end()
+    b.ok("s3", "key", "rm", "ann")
+    pair = Pair(sides, "/buckets").start()
+    assert keys(b) == {key}
+    pair.switch(is_planned=True)
+    pair.sync()
+    assert keys(a) == keys(b) == {key}
+
+
 def test_a_switch_deletes_no_key_that_the_standby_lacks(sides):
     a, b = sides
     a.ok("user", "add", "app")

@@ -337,6 +337,34 @@ static bool store_blanks(struct run *run, const Gfs__ArchiveAccounts *wanted, bo
     return is_done;
 }
 
+/* A former standby may have been emptied for this pairing. Those removals would keep the keys out,
+ * and delete them on the primary after a switch. */
+static bool forget_removed_keys(struct run *run)
+{
+    const struct ctl *ctl = run->target.ctl;
+    Gfs__Accounts *removed = NULL, earlier = GFS__ACCOUNTS__INIT;
+    if (run->round == NULL || run->round->paired_ms == 0) {
+        return true;
+    }
+    enum gfs_err err = account_list(ctl->fs, ACCOUNT_KEY, &removed);
+    if (err != GFS_OK) {
+        return err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
+    }
+    for (size_t i = 0; i < removed->n_accounts; i++) {
+        Gfs__Account *note = removed->accounts[i];
+        if (note->changed_ms < run->round->paired_ms &&
+            paths_inside(note->document, run->target.path) != NULL) {
+            note->is_removed = true;
+            note->changed_ms++;
+            MEMORY_APPEND(earlier.accounts, earlier.n_accounts, note);
+        }
+    }
+    bool is_done = store_teams(run, &earlier, false);
+    free(earlier.accounts);
+    entry_free(removed);
+    return is_done;
+}
+
 bool accounts_store(struct run *run)
 {
     const Gfs__ArchiveAccounts *wanted = run->accounts;
@@ -353,7 +381,8 @@ bool accounts_store(struct run *run)
     bool is_done = had != NULL &&
                    (wanted->roster == NULL || store_names(run, wanted->roster, had->roster)) &&
                    (had->roster == NULL ||
-                    (store_teams(run, wanted->teams, false) && store_blanks(run, wanted, false)));
+                    (forget_removed_keys(run) && store_teams(run, wanted->teams, false) &&
+                     store_blanks(run, wanted, false)));
     run->has_shared_id = is_done && run->round != NULL && run->round->checks_ids &&
                          wanted->roster != NULL && had->roster != NULL &&
                          !check_ids(run, wanted->roster, had->roster);

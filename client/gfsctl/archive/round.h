@@ -16,6 +16,7 @@ struct archive_round {
     bool allows_unencrypted;
     bool checks_ids;
     bool was_switched; /* the standby has been the primary, so it may have keys of its own */
+    int64_t paired_ms; /* during the first copy, by the standby's clock; otherwise 0 */
     uint64_t keys_version;
     uint64_t
         known_failures; /* names that earlier rounds could not copy, and this one tries again */

@@ -207,6 +207,7 @@ static bool apply(struct worker *worker, const Gfs__ReplicationPullReply *reply,
             reply->state->allows_unencrypted || worker->info->state->allows_unencrypted,
         .checks_ids = reply->state->checks_ids || worker->info->state->checks_ids,
         .was_switched = reply->state->term != 0,
+        .paired_ms = worker->info->state->is_complete ? 0 : worker->info->state->synced_ms,
         .keys_version = reply->keys_version,
         .known_failures = visits_all ? worker->info->state->failed_names : 0,
     };
