@@ -279,3 +279,20 @@ def test_a_late_standby_is_reported_and_holds_limited_space(pair):
     assert pair.sync().b.received_bytes() < 100000
     pair.check()
     pair.wait_state(pair.a, "ok")
+
+
+@pytest.mark.parametrize("above, acl, mode, owner", [
+    ("700", "none", "770", "0:50"), ("700", "none", "700", "1000:50"),
+    ("705", "none", "755", "0:50"), ("755", "u:1000:---", "755", "0:50")])
+def test_a_directory_must_keep_out_whom_its_parent_does(pair, above, acl, mode, owner):
+    a, parent = pair.a, os.path.dirname(pair.top)
+    for path, its_owner, its_mode in (parent, "0:50", above), (pair.top, owner, mode):
+        a.ok("chown", its_owner, path)
+        a.ok("chmod", its_mode, path)
+    a.ok("setfacl", acl, parent)
+    token = pair.b.ok("replication", "token", pair.top).text.strip()
+    assert "keeps others out" in a.fails("replication", "start", pair.top, token).err
+    a.ok("chown", "0:50", pair.top)
+    a.ok("chmod", above, pair.top)
+    a.ok("setfacl", acl, pair.top)
+    assert a.ok("replication", "start", pair.top, token).err == ""

@@ -281,3 +281,20 @@ def test_a_link_whose_target_is_in_a_lost_chunk(damaged, tmp_path):
     side.put_bytes(b"new", "/new")
     assert side.ctl(*command).code == 1
     assert os.readlink(archive / "link") == "target" and (archive / "new").exists()
+
+
+def test_a_last_version_is_closed_with_its_successor(pair):
+    a, b = pair.a, pair.b
+    a.put_bytes(b"old", pair / "f")
+    a.ok("chmod", "644", pair / "f")
+    a.ok("setfacl", "u:1000:r", pair / "f")
+    pair.start().b.kill_services()
+    a.put_bytes(b"newer", pair / "f", "--force")
+    a.ok("chmod", "640", pair / "f")
+    lose(a, pair / "f")
+    b.serve("--timeout", "3")
+    assert pair.sync().b.get_bytes(pair / "f") == b"old"
+    assert int(b.json("stat", pair / "f")["mode"], 8) == 0o600
+    bring_back(a)
+    wait_missing(pair, 0)
+    pair.check()

@@ -8,6 +8,7 @@
 #include "client/lib/admin/admin.h"
 #include "common/mounts/mounts.h"
 #include "keys.h"
+#include "settings.h"
 #include "staging.h"
 
 /* Whether the directory or one above it has the attribute. */
@@ -161,6 +162,34 @@ bool archive_check_standby(struct archive_operand source, struct archive_operand
 {
     const struct run run = run_between(source, target);
     return cipher_check_cluster(&run) && (allows_any_ids || accounts_check_ids(&run));
+}
+
+bool archive_check_parents(struct archive_operand source)
+{
+    struct tree dir = {.ctl = source.ctl, .path = source.path};
+    char *path = ctl_escape(source.path, false);
+    bool is_safe = tree_open_live(&dir);
+    for (char *slash; is_safe && dir.top != NULL && (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        struct tree above = {.ctl = source.ctl, .path = *path != '\0' ? path : "/"};
+        bool is_unsure = false;
+        is_safe = tree_open_live(&above) && above.top != NULL;
+        if (is_safe && !permissions_close_alike(dir.top, above.top, &is_unsure)) {
+            (void)ctl_fail(source.ctl,
+                           "only %s keeps others out of %s, and it is not copied; close %s "
+                           "itself, or add --force",
+                           above.path, dir.path, dir.path);
+            is_safe = false;
+        } else if (is_unsure) {
+            (void)ctl_fail(source.ctl,
+                           "warning: %s is not copied, so the standby does not require its groups",
+                           above.path);
+        }
+        tree_close(&above);
+    }
+    free(path);
+    tree_close(&dir);
+    return is_safe;
 }
 
 bool archive_check_demotion(struct archive_operand source, struct archive_operand target)

@@ -36,6 +36,8 @@ bool archive_check_demotion(struct archive_operand source, struct archive_operan
 /* Refuses a target that lacks the source's encryption, or whose users have the ids of others. */
 bool archive_check_standby(struct archive_operand source, struct archive_operand target,
                            bool allows_any_ids);
+/* Refuses a directory that admits somebody whom one above it keeps out: those are not copied. */
+bool archive_check_parents(struct archive_operand source);
 /* Frees what unfinished rounds have left for this directory. */
 void archive_remove_partial_files(const struct ctl *ctl, const char *dir);
 

@@ -97,6 +97,65 @@ bool permissions_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry 
     return !limit.is_found;
 }
 
+/* who: an entry for a user or group. */
+static bool may_enter(const struct sharing *dir, uint64_t who, bool *ret_is_named)
+{
+    unsigned rights = acl_kind(who) == ACL_USER && acl_id(who) == dir->uid ? ACL_RIGHTS : 0;
+    *ret_is_named = rights != 0;
+    for (size_t i = 0; i < dir->count; i++) {
+        if (acl_kind(dir->entries[i]) == acl_kind(who) && acl_id(dir->entries[i]) == acl_id(who)) {
+            rights |= acl_rights(dir->entries[i]);
+            *ret_is_named = true;
+        }
+    }
+    return ((*ret_is_named ? rights : dir->other) & S_IXOTH) != 0;
+}
+
+static bool admits_a_group(const struct sharing *dir)
+{
+    bool admits = false;
+    for (size_t i = 0; i < dir->count; i++) {
+        uint64_t entry = dir->entries[i];
+        admits |=
+            acl_kind(entry) != ACL_USER && acl_id(entry) != 0 && (acl_rights(entry) & S_IXOTH) != 0;
+    }
+    return admits;
+}
+
+/* Root's ids and the private group of the directory's owner stand for nobody else. */
+static bool closes_alike(const struct sharing sides[2], uint64_t who, bool *inout_is_unsure)
+{
+    bool is_named = false;
+    if (acl_id(who) == 0 || (acl_kind(who) != ACL_USER && acl_id(who) == sides[0].uid) ||
+        !may_enter(&sides[0], who, &is_named) || may_enter(&sides[1], who, &is_named)) {
+        return true;
+    }
+    *inout_is_unsure = true;
+    return !is_named && admits_a_group(&sides[1]);
+}
+
+bool permissions_close_alike(const Gfs__ArchiveEntry *dir, const Gfs__ArchiveEntry *above,
+                             bool *ret_is_unsure)
+{
+    struct sharing sides[2];
+    *ret_is_unsure = false;
+    bool is_alike = read_permissions(dir, &sides[0]) && read_permissions(above, &sides[1]) &&
+                    (sides[0].other & ~sides[1].other & S_IXOTH) == 0 &&
+                    closes_alike(sides, acl_entry(ACL_USER, sides[0].uid, 0), ret_is_unsure);
+    for (size_t side = 0; is_alike && side < 2; side++) {
+        for (size_t i = 0; is_alike && i < sides[side].count; i++) {
+            is_alike = closes_alike(sides, sides[side].entries[i], ret_is_unsure);
+        }
+    }
+    return is_alike;
+}
+
+void permissions_close(Gfs__ArchiveEntry *entry)
+{
+    entry->attrs->mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
+    entry_set_xattr(entry, ACCESS_ACL, NULL, 0);
+}
+
 /* If each side admits somebody whom the other does not, only the owner is left. */
 void permissions_merge(const struct run_pair *pair)
 {
@@ -107,8 +166,7 @@ void permissions_merge(const struct run_pair *pair)
         keep_all(pair);
     } else if (permissions_admit_more(pair->source, pair->target)) {
         keep_all(pair);
-        wanted->mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
-        entry_set_xattr(pair->source, ACCESS_ACL, NULL, 0);
+        permissions_close(pair->source);
     }
     wanted->mode &= common_bits | S_ISVTX;
     wanted->mode |= pair->target->attrs->mode & S_ISVTX;

@@ -12,6 +12,7 @@
 #include "delta.h"
 #include "gfs_object.h"
 #include "marks.h"
+#include "settings.h"
 
 /* In a dry run it stands for a new copy, to which the file's other names would be linked. */
 #define DRY_COPY_INODE UINT64_MAX
@@ -444,8 +445,25 @@ static bool find_overwritten(const struct place *place, Gfs__ArchiveEntry **ret_
     return is_known;
 }
 
-/* Undoes a write in place. Later rounds know a stale file by its size and time, so if those equal
- * the source's, the time is changed by a nanosecond. */
+/* Later rounds know a stale file by its size and time, so if those equal the source's, the time is
+ * changed by a nanosecond. It must admit nobody whom the source keeps out. */
+static bool mark_as_stale(const struct run *run, const struct run_pair *pair,
+                          const Gfs__ArchiveEntry *kept)
+{
+    const struct ctl *ctl = run->target.ctl;
+    Gfs__ArchiveEntry *stale = entry_clone(kept);
+    stale->attrs->mtime_extra_ns ^= entry_looks_same(pair->source, kept);
+    if (permissions_admit_more(kept, pair->source)) {
+        permissions_close(stale);
+    }
+    bool is_done =
+        entry_equal(stale->attrs, kept->attrs) ||
+        data_check(ctl, archive_call_set(ctl->fs, pair->to, pair->target->inode, stale->attrs));
+    entry_free(stale);
+    return is_done;
+}
+
+/* Undoes a write in place. */
 static bool keep_last_version(const struct place *place)
 {
     const struct run_pair *pair = place->pair;
@@ -459,13 +477,7 @@ static bool keep_last_version(const struct place *place)
         const struct place again = {.run = place->run, .pair = &back, .dir = place->dir};
         is_done = write_in_place(&again, &place->run->target);
     }
-    const Gfs__ArchiveEntry *kept = old != NULL ? old : pair->target;
-    if (is_done && entry_looks_same(pair->source, kept)) {
-        const struct ctl *ctl = place->run->target.ctl;
-        Gfs__ArchiveAttrs attrs = *kept->attrs;
-        attrs.mtime_extra_ns ^= 1;
-        is_done = data_check(ctl, archive_call_set(ctl->fs, pair->to, pair->target->inode, &attrs));
-    }
+    is_done = is_done && mark_as_stale(place->run, pair, old != NULL ? old : pair->target);
     entry_free(old);
     return is_done;
 }

@@ -13,6 +13,12 @@ bool permissions_is_acl(const char *xattr_name);
 bool permissions_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b);
 /* Gives the source the target's owner, and permissions that are no wider than either side's. */
 void permissions_merge(const struct run_pair *pair);
+/* Whether `dir` is closed to all whom the directory above it keeps out. If that depends on who is
+ * in a group, it is taken to be, and *ret_is_unsure is set. */
+bool permissions_close_alike(const Gfs__ArchiveEntry *dir, const Gfs__ArchiveEntry *above,
+                             bool *ret_is_unsure);
+/* Leaves access only to the owner. */
+void permissions_close(Gfs__ArchiveEntry *entry);
 
 /* buckets: a restore does not change the settings of a bucket that exists. */
 

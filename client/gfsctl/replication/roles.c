@@ -244,28 +244,6 @@ static enum ctl_exit add_primary(const struct ctl *ctl, const char *dir, struct 
     return result;
 }
 
-/* The directories above are not copied, so their permissions would not protect the standby. */
-static enum ctl_exit check_parents(const struct ctl *ctl, const char *dir)
-{
-    struct gfs_attr attr = {0};
-    char *path = ctl_escape(dir, false);
-    enum ctl_exit result = ctl_report(ctl, gfs_stat(ctl->fs, dir, &attr));
-    bool is_open = (attr.mode & S_IXOTH) != 0;
-    for (char *slash; result == CTL_OK && is_open && (slash = strrchr(path, '/')) != NULL;) {
-        *slash = '\0';
-        const char *above = *path != '\0' ? path : "/";
-        result = ctl_report(ctl, gfs_stat(ctl->fs, above, &attr));
-        if (result == CTL_OK && (attr.mode & S_IXOTH) == 0) {
-            result = ctl_fail(ctl,
-                              "only %s keeps others out of %s, and it is not copied; close %s "
-                              "itself, or add --force",
-                              above, dir, dir);
-        }
-    }
-    free(path);
-    return result;
-}
-
 static enum ctl_exit check_private_snapshots(const struct ctl *ctl, const char *dir)
 {
     struct gfs_policy *policy = NULL;
@@ -295,8 +273,8 @@ enum ctl_exit roles_start(const struct ctl *ctl, const char *dir, const Gfs__Pai
         result = ctl_report(ctl, change(ctl, dir, request(GFS__PAIR_ACTION__PAIR_CHECK, 0)));
     }
     if (result == CTL_OK && !is_forced(ctl)) {
-        result = check_parents(ctl, dir);
-        result = result == CTL_OK ? check_private_snapshots(ctl, dir) : result;
+        bool is_closed = archive_check_parents((struct archive_operand){.ctl = ctl, .path = dir});
+        result = is_closed ? check_private_snapshots(ctl, dir) : CTL_FAILED;
     }
     if (result != CTL_OK) {
         return result;
