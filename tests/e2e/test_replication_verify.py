@@ -50,6 +50,27 @@ def test_an_equal_standby_passes(pair):
     assert "on the standby" in pair.a.fails("replication", "verify", pair.top).err
 
 
+def test_stored_zeros_equal_a_hole(pair):
+    pair.a.put_bytes(b"x" * 200000, pair / "f")
+    os.truncate(pair.a.files(pair / "f"), MIB)
+    pair.start().b.kill_services()
+    for size in 1000, MIB:
+        os.truncate(pair.a.files(pair / "f"), size)
+    assert differences(pair) == set()
+
+
+def test_a_former_primary_differs_only_by_its_unsent_key(pair):
+    add = "s3", "key", "add", "ann", "--uid", "1000", "--directory", pair.top
+    pair.a.ok(*add)
+    pair.a.ok("mkdir", pair / "bucket")
+    pair.a.files(pair / "bucket/object").write_text("its ETag is not recorded")
+    pair.start().b.kill_services()
+    unsent = pair.a.json(*add)["access_key"]
+    pair.switch(is_planned=False)
+    pair.b.ok("replication", "demote", pair.top)
+    assert differences(pair) == {("key", unsent, "only on the standby")}
+
+
 def test_an_unfinished_round_hides_no_later_change(pair):
     pair.start().stall()
     pair.b.kill_services()

@@ -10,6 +10,7 @@
 #include "client/lib/admin/admin.h"
 #include "client/lib/ca/ca.h"
 #include "common/loop/loop.h"
+#include "common/objects/objects.h"
 #include "delta.h"
 #include "keys.h"
 #include "settings.h"
@@ -46,6 +47,12 @@ static void report(struct slice *slice, const char *kind, const char *name, cons
 static bool has_same_attrs(const struct run_pair *pair)
 {
     Gfs__ArchiveEntry shown[2] = {GFS__ARCHIVE_ENTRY__INIT, GFS__ARCHIVE_ENTRY__INIT};
+    /* The original of a copy may have no record of its ETag. */
+    if (entry_is_file(pair->target) && entry_xattr(pair->source, OBJECT_RECORD_XATTR).len > 0 &&
+        entry_compare_bytes(entry_xattr(pair->source, OBJECT_RECORD_XATTR),
+                            entry_xattr(pair->target, OBJECT_RECORD_XATTR)) != 0) {
+        (void)entry_fix_identity(pair->target);
+    }
     for (size_t side = 0; side < 2; side++) {
         const Gfs__ArchiveEntry *entry = side == 0 ? pair->source : pair->target;
         shown[side].attrs = entry->attrs;
@@ -192,8 +199,25 @@ static void add_account(struct slice *slice, const struct tree *side, Gfs__Accou
     add_item(slice, side, kind, account->id + 1, &set);
 }
 
+/* A former primary keeps the keys that it has not sent, and they return with the next switch. */
+static void report_own_keys(struct slice *slice, const Gfs__AccessKeysReply *own,
+                            const Gfs__AccessKeysReply *primary)
+{
+    size_t at = 0; /* both are in order */
+    for (size_t i = 0; i < own->n_keys; i++) {
+        const char *id = own->keys[i]->access_key;
+        while (at < primary->n_keys && strcmp(primary->keys[at]->access_key, id) < 0) {
+            at++;
+        }
+        if (at == primary->n_keys || strcmp(primary->keys[at]->access_key, id) != 0) {
+            report(slice, "key", id, "only on the standby");
+        }
+    }
+}
+
 /* Only a pair of two roots has the same accounts. Webhooks matter only to buckets. */
-static bool add_items(struct slice *slice, const struct tree *side, bool has_buckets)
+static bool add_items(struct slice *slice, const struct tree *side, bool has_buckets,
+                      const Gfs__AccessKeysReply *primary_keys)
 {
     struct run run = {.ctl = side->ctl, .source = *side, .target = slice->run.target};
     const Gfs__StatusRequest msg = GFS__STATUS_REQUEST__INIT;
@@ -209,6 +233,9 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
         data_check(run.ctl, ca_list(fs, GFS_MSG_CA_NAMES, &roster)) &&
         data_check(run.ctl, newer_ask(fs, GFS_MSG_STATUS, &msg.base, "status", &status)) &&
         (!is_whole || data_check(run.ctl, account_list(fs, 0, &accounts)));
+    if (is_done && side == &slice->run.target) {
+        report_own_keys(slice, keys, primary_keys);
+    }
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
         add_item(slice, side, "key", keys->keys[i]->access_key, keys->keys[i]);
     }
@@ -242,7 +269,7 @@ bool archive_compare(struct archive_operand source, struct archive_operand targe
                           .run = {.ctl = target.ctl,
                                   .source = {.ctl = source.ctl, .path = source.path},
                                   .target = {.ctl = target.ctl, .path = target.path},
-                                  .round = &(struct archive_round){0}}};
+                                  .round = &(struct archive_round){.only_compares = true}}};
     struct run *run = &slice.run;
     run->target.top = tree_describe(&run->target, target.path, comparison->snapshots[1]);
     bool is_done = run->target.top != NULL &&
@@ -258,8 +285,8 @@ bool archive_compare(struct archive_operand source, struct archive_operand targe
         bool has_buckets = keys->n_keys > 0 ||
                            paths_inside(source.path, TREE_BUCKETS_DIR) != NULL ||
                            paths_inside(TREE_BUCKETS_DIR, source.path) != NULL;
-        is_done = comparison->is_complete = add_items(&slice, &run->target, has_buckets) &&
-                                            add_items(&slice, &run->source, has_buckets);
+        is_done = comparison->is_complete = add_items(&slice, &run->target, has_buckets, keys) &&
+                                            add_items(&slice, &run->source, has_buckets, keys);
     }
     tdestroy(slice.items, free);
     tree_close(&run->source);

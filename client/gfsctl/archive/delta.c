@@ -20,6 +20,7 @@ struct delta {
     struct run *run; /* NULL: it only compares, and stops at the first difference */
     const struct data *from;
     struct data *to;
+    bool ignores_holes; /* it compares, and stored zeros equal a hole */
     uint32_t chunk_bytes;
     char *buffer;
     const struct baseline_node *base; /* NULL: there is no common snapshot */
@@ -240,11 +241,19 @@ static bool visit_chunk(struct delta *delta, struct gfs_extent extent)
 
 static bool visit_hole(const struct delta *delta, uint64_t offset, uint64_t end)
 {
-    const struct gfs_extent had = data_next_extent(delta->to, offset);
-    if (had.len_bytes == 0 || had.offset >= end) {
-        return true;
+    for (;;) {
+        const struct gfs_extent had = data_next_extent(delta->to, offset);
+        if (had.len_bytes == 0 || had.offset >= end) {
+            return true;
+        }
+        if (!delta->ignores_holes) {
+            return delta->run != NULL && data_clear(delta->to, offset, end);
+        }
+        offset = MIN(had.offset + had.len_bytes, end);
+        if (!visit_range(delta, had.offset, offset)) {
+            return false;
+        }
     }
-    return delta->run != NULL && data_clear(delta->to, offset, end);
 }
 
 static bool visit_file(struct delta *delta)
@@ -345,18 +354,26 @@ bool delta_copy(struct run *run, const struct data *from, struct data *to,
     return (!may_be_short || data_resize(to, from->size_bytes)) && data_sync(to);
 }
 
+static bool compare(struct delta delta)
+{
+    return delta.from->size_bytes == delta.to->size_bytes && visit_file(&delta);
+}
+
 bool delta_is_equal(const struct data *from, struct data *to, uint32_t chunk_bytes)
 {
-    return from->size_bytes == to->size_bytes &&
-           visit_file(&(struct delta){.from = from, .to = to, .chunk_bytes = chunk_bytes});
+    return compare((struct delta){.from = from, .to = to, .chunk_bytes = chunk_bytes});
 }
 
 bool delta_has_same_bytes(const struct run *run, const struct run_pair *pair)
 {
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
-    bool is_same = tree_open_file(&run->source, pair->from, pair->source, &from) &&
-                   tree_open_file(&run->target, pair->to, pair->target, &to) &&
-                   delta_is_equal(&from, &to, pair->source->chunk_size);
+    bool is_same =
+        tree_open_file(&run->source, pair->from, pair->source, &from) &&
+        tree_open_file(&run->target, pair->to, pair->target, &to) &&
+        compare((struct delta){.from = &from,
+                               .to = &to,
+                               .ignores_holes = run->round != NULL && run->round->only_compares,
+                               .chunk_bytes = pair->source->chunk_size});
     data_close(&from);
     data_close(&to);
     return is_same;

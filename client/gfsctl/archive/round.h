@@ -15,8 +15,9 @@ struct archive_round {
     bool visits_all;      /* also the names that neither side has changed */
     bool allows_unencrypted;
     bool checks_ids;
-    bool was_switched; /* the standby has been the primary, so it may have keys of its own */
-    int64_t paired_ms; /* during the first copy, by the standby's clock; otherwise 0 */
+    bool only_compares; /* what a reader would get */
+    bool was_switched;  /* the standby has been the primary, so it may have keys of its own */
+    int64_t paired_ms;  /* during the first copy, by the standby's clock; otherwise 0 */
     uint64_t keys_version;
     uint64_t
         known_failures; /* names that earlier rounds could not copy, and this one tries again */
