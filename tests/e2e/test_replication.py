@@ -296,3 +296,22 @@ def test_a_directory_must_keep_out_whom_its_parent_does(pair, above, acl, mode, 
     a.ok("chmod", above, pair.top)
     a.ok("setfacl", acl, pair.top)
     assert a.ok("replication", "start", pair.top, token).err == ""
+
+
+def test_stopping_fetches_the_last_changes_of_a_demoted_primary(pair):
+    pair.start().b.kill_services()
+    pair.a.put_bytes(b"last", pair / "f")
+    pair.a.ok("replication", "demote", pair.top)
+    pair.b.ok("replication", "stop", pair.top)
+    assert pair.b.get_bytes(pair / "f") == b"last"
+
+
+def test_the_primary_lifts_its_limit_during_a_round(pair):
+    pair.start().b.kill_services()
+    pair.a.ok("set", "replication_bytes_per_s", "10")
+    pair.a.put_bytes(b"z" * 200000, pair / "z")
+    pair.a.ok("mkdir", pair / "a")
+    pair.b.serve()
+    wait_until(lambda: pair.b.exists(pair / "a"), "the round has begun", WAIT_S)
+    pair.a.ok("unset", "replication_bytes_per_s")
+    assert pair.sync().b.exists(pair / "z")

@@ -298,3 +298,19 @@ def test_a_last_version_is_closed_with_its_successor(pair):
     bring_back(a)
     wait_missing(pair, 0)
     pair.check()
+
+
+def test_an_unencrypted_primary_can_follow_its_encrypted_standby(tmp_path):
+    with two_sides() as (a, b):
+        clear = b.servers.pop()
+        clear.kill()
+        b.add_server("--credential", b.disks, "--data-key", new_key(str(tmp_path / "key")),
+                     data=b.path("encrypted"))
+        wait_until(lambda: b.ctl("forget", "--force", clear.addr).code == 0, "it is down", WAIT_S)
+        b.wait_servers_up(1)
+        pair = Pair((a, b)).start()
+        pair.switch(is_planned=True)
+        b.put_bytes(b"new", pair / "f")
+        wait_until(lambda: "demote --unencrypted" in a.pair(pair.top)["error"], "it asks", WAIT_S)
+        a.ok("replication", "demote", "--unencrypted", pair.top)
+        assert pair.sync().b.get_bytes(pair / "f") == b"new"

@@ -145,9 +145,13 @@ bool cipher_check_cluster(const struct run *run)
     }
     return find_coverage(&run->source, &from) && find_coverage(&run->target, &to) &&
            (from != COVERS_ALL || to == COVERS_ALL ||
-            warn_or_refuse(&run->target, run->updates_standby && run->round == NULL,
-                           "the source's cluster is encrypted, but this one is not; give its "
-                           "chunkservers a data key, or add --unencrypted"));
+            warn_or_refuse(
+                &run->target, run->updates_standby && run->round == NULL,
+                run->round != NULL
+                    ? "the primary is encrypted, but the standby is not; give its chunkservers a "
+                      "data key, or run gfsctl replication demote --unencrypted there"
+                    : "the source's cluster is encrypted, but this one is not; give its "
+                      "chunkservers a data key, or add --unencrypted"));
 }
 
 bool cipher_check_file(const struct run *run, const struct run_pair *pair)

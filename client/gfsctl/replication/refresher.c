@@ -23,6 +23,7 @@ static void *run(void *arg)
                               NULL, &reply) != GFS_OK) {
             continue;
         }
+        *self->peer_bytes_per_s = reply->bytes_per_s;
         struct archive_round round = self->round;
         round.keys_version = reply->keys_version;
         if (round.keys_version != self->round.keys_version &&
@@ -42,7 +43,7 @@ static void *run(void *arg)
 
 void refresher_start(struct refresher *ret_refresher, struct archive_operand source,
                      struct archive_operand target, const struct archive_round *round,
-                     Gfs__PairState *state)
+                     Gfs__PairState *state, atomic_uint_least64_t *peer_bytes_per_s)
 {
     struct refresher *self = ret_refresher;
     self->ctls[0] = *source.ctl;
@@ -55,6 +56,7 @@ void refresher_start(struct refresher *ret_refresher, struct archive_operand sou
     gfs__replication_pull_request__init(&self->greeting);
     self->greeting.state = state;
     self->greeting.error = self->error;
+    self->peer_bytes_per_s = peer_bytes_per_s;
     self->round = *round;
     self->round.snapshot = 0;
     memory_check(sem_init(&self->stop, 0, 0) == 0 &&

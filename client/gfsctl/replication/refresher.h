@@ -15,15 +15,16 @@ struct refresher {
     char error[sizeof(((struct ctl_failure *)NULL)->known)]; /* of the last round */
     struct archive_round round;
     Gfs__ReplicationPullRequest greeting;
+    atomic_uint_least64_t *peer_bytes_per_s;
 
     sem_t stop;
     pthread_t thread;
 };
 
-/* It borrows `state`, the standby's. */
+/* It borrows `state`, the standby's, and keeps the primary's limit up to date. */
 void refresher_start(struct refresher *ret_refresher, struct archive_operand source,
                      struct archive_operand target, const struct archive_round *round,
-                     Gfs__PairState *state);
+                     Gfs__PairState *state, atomic_uint_least64_t *peer_bytes_per_s);
 void refresher_stop(struct refresher *refresher);
 
 #endif

@@ -118,7 +118,7 @@ static const struct action {
     {"token", "[--force] PATH", 1, roles_token},
     {"start", "[--force] [--unencrypted] PATH TOKEN", 2, roles_start},
     {"promote", "[--force] PATH", 1, roles_promote},
-    {"demote", "[--force] PATH", 1, roles_demote},
+    {"demote", "[--force] [--unencrypted] PATH", 1, roles_demote},
     {"stop", "[--force] PATH", 1, roles_stop},
     {"verify", "PATH", 1, upkeep_verify},
     {"redirect", "PATH MASTERS", 2, upkeep_redirect},
@@ -145,7 +145,7 @@ static enum ctl_exit replication_check(struct ctl *ctl)
     }
     if ((ctl->arg_count > 0 && ctl->arg_count - 1 != action->count) ||
         (ctl_has(ctl, CTL_OPTION_MACHINE_ANYWAY) && !strstr(action->operands, "--force")) ||
-        (ctl_has(ctl, CTL_OPTION_UNENCRYPTED) && action->run != roles_start)) {
+        (ctl_has(ctl, CTL_OPTION_UNENCRYPTED) && !strstr(action->operands, "--unencrypted"))) {
         return ctl_usage(ctl, "%s takes %s", action->name, action->operands);
     }
     return CTL_OK;

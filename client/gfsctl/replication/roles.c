@@ -412,30 +412,49 @@ static bool check_accounts(const struct ctl *ctl, uint64_t pair)
 
 enum ctl_exit roles_demote(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
-    if (!pair->state->is_primary && !is_forced(ctl)) {
+    bool allows_unencrypted = ctl_has(ctl, CTL_OPTION_UNENCRYPTED);
+    if (!pair->state->is_primary && !is_forced(ctl) && !allows_unencrypted) {
         return say_role(ctl, dir, "standby", "is a standby already");
     }
-    if (!is_forced(ctl) && pair->is_joined && strcmp(dir, "/") == 0 &&
+    if (!is_forced(ctl) && pair->state->is_primary && pair->is_joined && strcmp(dir, "/") == 0 &&
         !check_accounts(ctl, pair->state->id)) {
         return CTL_FAILED;
     }
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_DEMOTE, pair->state->id);
     msg.is_forced = is_forced(ctl);
+    msg.allows_unencrypted = allows_unencrypted;
     enum gfs_err err = pair->state->is_primary ? change_keeping(ctl, dir, msg, "before-demotion")
                                                : change(ctl, dir, msg);
     return err == GFS_OK ? say_role(ctl, dir, "standby", "is now a read-only standby")
                          : ctl_report(ctl, err);
 }
 
+/* A demoted primary still offers its last changes. */
+static bool fetch_last_changes(struct worker *worker)
+{
+    struct ctl *peer = &worker->peer.ctl;
+    uint32_t usual_ms = peer->timeout_ms;
+    peer->timeout_ms = worker->ctl.timeout_ms != 0 ? usual_ms : PROBE_MS;
+    Gfs__ReplicationPullReply *reply = worker->info->state->own == 0 ? worker_greet(worker) : NULL;
+    bool is_demoted = reply != NULL && !reply->state->is_primary && !reply->state->lost_history;
+    gfs__replication_pull_reply__free_unpacked(reply, NULL);
+    gfs_disconnect(peer->fs);
+    peer->fs = NULL;
+    peer->timeout_ms = usual_ms;
+    return !is_demoted || ask_other_side(worker, &(bool){false});
+}
+
 enum ctl_exit roles_stop(const struct ctl *ctl, const char *dir, const Gfs__PairInfo *pair)
 {
     enum ctl_exit result = CTL_OK;
+    int64_t synced_ms = pair->state->synced_ms;
     if (!pair->state->is_primary && pair->state->is_complete && !is_forced(ctl)) {
         struct worker *worker = worker_take_over(ctl, pair->state->id);
         if (worker == NULL) {
             return CTL_FAILED;
         }
-        result = make_primary(ctl, dir, worker);
+        result = fetch_last_changes(worker) ? make_primary(ctl, dir, worker) : CTL_FAILED;
+        synced_ms = worker->info->state->synced_ms;
         worker_free(worker);
     } else if (pair->state->applying != 0) {
         (void)ctl_fail(ctl, "warning: %s is an incomplete copy", dir);
@@ -447,7 +466,7 @@ enum ctl_exit roles_stop(const struct ctl *ctl, const char *dir, const Gfs__Pair
     if (result == CTL_OK && !pair->state->is_primary && pair->state->is_complete &&
         pair->state->own == 0) {
         (void)ctl_fail(ctl, "note: %s has the primary's changes up to %s", dir,
-                       OUT_TIME(pair->state->synced_ms));
+                       OUT_TIME(synced_ms));
     }
     return result == CTL_OK ? say_role(ctl, dir, "none", "is writable, and no longer replicated")
                             : result;

@@ -61,7 +61,7 @@ static void claim(const struct ctl *ctl, const Gfs__ReplicationListReply *list, 
 {
     uint64_t rate = list->bytes_per_s;
     for (struct task *task = *tasks; task != NULL; task = task->next) {
-        uint64_t wanted = task->worker->peer_bytes_per_s;
+        uint64_t wanted = task->worker->is_over ? 0 : task->worker->peer_bytes_per_s;
         rate = rate == 0 || (wanted != 0 && wanted < rate) ? wanted : rate;
         task->interval_ms = list->interval_ms;
     }

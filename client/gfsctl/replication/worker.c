@@ -189,7 +189,8 @@ static bool copy(struct worker *worker, const char *from, struct archive_round *
         worker->accounts_version = worker->info->accounts_version;
         archive_accounts_release(&worker->accounts);
     }
-    refresher_start(&refresher, source, target, round, worker->info->state);
+    refresher_start(&refresher, source, target, round, worker->info->state,
+                    &worker->peer_bytes_per_s);
     bool is_done = archive_replicate(source, target, round, &worker->accounts);
     refresher_stop(&refresher);
     return is_done;

@@ -176,6 +176,10 @@ static enum gfs_err plan_change(struct op *op, struct pair_draft *ret_draft)
         if (msg->keep[0] == '\0' && ret_draft->state.is_primary) {
             return GFS_ERR_INVAL;
         }
+        ret_draft->state.allows_unencrypted |= msg->allows_unencrypted;
+        if (msg->allows_unencrypted && !msg->is_forced && !ret_draft->state.is_primary) {
+            return GFS_OK;
+        }
         return refuse_if(op, pair_demote(&ret_draft->state, state->fresh, is_changed(op, ret_draft),
                                          msg->is_forced));
     case GFS__PAIR_ACTION__PAIR_PROMOTE:
