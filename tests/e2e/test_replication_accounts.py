@@ -111,6 +111,19 @@ def test_a_lost_primary_keeps_its_last_restrictions_but_not_its_grants(sides):
         assert (keys(side), user(side, "eve")[0]) == ({new}, "the user is disabled")
 
 
+def test_an_unsent_key_goes_with_all_others_of_its_user(sides):
+    a, b = sides
+    add_key(a, "ann", "--uid", 2000)
+    pair = Pair(sides, "/buckets").start()
+    lose_primary(pair)
+    add_key(a, "ann", "--uid", 2000)
+    other = add_key(a, "bob", "--uid", 2001)
+    pair.switch(is_planned=False)
+    b.ok("s3", "key", "rm", "ann")
+    a.ok("replication", "demote", pair.top)
+    assert keys(pair.sync().b) == {other}
+
+
 def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
     def put(side, name, *statements):
         side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))

@@ -308,18 +308,37 @@ static bool was_removed(const Gfs__Accounts *removed, const char *id)
     return false;
 }
 
+/* Whether the primary has just removed the last key that it had of this user. */
+static bool has_lost_all(const char *user, const Gfs__AccessKeysReply *keys,
+                         const Gfs__AccessKeysReply *had, const Gfs__Accounts *removed)
+{
+    bool has_lost = false;
+    for (size_t i = 0; !has_lost && i < had->n_keys; i++) {
+        has_lost =
+            strcmp(had->keys[i]->name, user) == 0 && was_removed(removed, had->keys[i]->access_key);
+    }
+    for (size_t i = 0; has_lost && i < keys->n_keys; i++) {
+        has_lost = strcmp(keys->keys[i]->name, user) != 0;
+    }
+    return has_lost;
+}
+
 /* A former primary has keys that the other side never got. It gives up only those that somebody
- * has removed, and those whose restriction it lacks. */
-static bool must_go(const struct run *run, const Gfs__AccessKey *own, const Gfs__AccessKey *wanted,
+ * has removed, those of a user who has lost all others, and those whose restriction it lacks. */
+static bool must_go(const struct run *run, const Gfs__AccessKey *own,
+                    const Gfs__AccessKeysReply *keys, const Gfs__AccessKeysReply *had,
                     const Gfs__Accounts *removed)
 {
+    const Gfs__AccessKey *wanted = find(keys, own->access_key);
     bool was_switched = run->round != NULL && run->round->was_switched;
     if (wanted != NULL) {
         return lacks_account(run, wanted) && !(was_switched && own->is_restricted);
     }
     const Gfs__Accounts *teams = was_switched ? run->accounts->teams : NULL;
-    return teams != NULL && teams->has_removed_keys ? was_removed(removed, own->access_key)
-                                                    : !(was_switched && own->is_restricted);
+    if (teams == NULL || !teams->has_removed_keys) {
+        return !(was_switched && own->is_restricted);
+    }
+    return was_removed(removed, own->access_key) || has_lost_all(own->name, keys, had, removed);
 }
 
 static bool add_keys(struct run *run, const Gfs__AccessKeysReply *keys,
@@ -369,7 +388,7 @@ bool keys_store(struct run *run, const Gfs__AccessKeysReply *keys, bool removes)
     is_done = is_done && add_keys(run, keys, had, removed);
     for (size_t i = 0; is_done && removes && i < had->n_keys; i++) {
         const char *id = had->keys[i]->access_key;
-        if (must_go(run, had->keys[i], find(keys, id), removed)) {
+        if (must_go(run, had->keys[i], keys, had, removed)) {
             (void)ctl_fail(ctl, "removing the S3 key %s, which the source does not have", id);
             is_done = data_check(ctl, gfs_s3_key_remove(ctl->fs, NULL, id));
         }
