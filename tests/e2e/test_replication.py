@@ -216,6 +216,9 @@ def test_mistakes_in_pairing_change_nothing(pair):
     b.put_bytes(b"standby", pair / "g")
     token = b.ok("replication", "token", "--force", top).text.strip()
     a.fails("replication", "start", "/missing", token)
+    a.ok("mkdir", pair / ".snapshots")
+    assert "named .snapshots" in a.fails("replication", "start", top, token).err
+    a.ok("mv", pair / ".snapshots", pair / "renamed")
     a.ok("chmod", "750", os.path.dirname(top))
     assert "keeps others out" in a.fails("replication", "start", top, token).err
     a.ok("chmod", "755", os.path.dirname(top))

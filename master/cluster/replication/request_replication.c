@@ -127,6 +127,13 @@ static enum gfs_err check_new(struct op *op, const struct inode *dir)
         return op_refuse(op, GFS_ERR_RANGE, "a cluster replicates at most %u directories",
                          PAIRS_MAX);
     }
+    const struct path_name name = {(const uint8_t *)GFS_PAIR_SNAPSHOT_PREFIX,
+                                   strlen(GFS_PAIR_SNAPSHOT_PREFIX)};
+    const char *why = NULL;
+    enum gfs_err err = history_check_new(service_ns(op->service), dir, name, &why);
+    if (err == GFS_ERR_EXISTS || err == GFS_ERR_RANGE) {
+        return op_refuse(op, GFS_ERR_PERM, "it cannot have a snapshot: %s", why);
+    }
     return service_upgrade_check(op->service, RECORD_FORMAT_4, "replication", op->detail);
 }
 
