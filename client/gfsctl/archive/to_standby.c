@@ -23,6 +23,7 @@
 
 #define SECOND_TRY_US  5000000U /* so that a brief outage leaves no file behind */
 #define SEVERAL_INODES UINT64_MAX
+#define DEPTH_MAX      (GFS_PATH_MAX_BYTES - 1U) /* a snapshot shows nothing deeper */
 
 struct walk {
     struct run *run;
@@ -31,6 +32,7 @@ struct walk {
     bool is_last, visits_all;
     bool needs_another, needs_all, retries;
     bool finds_by_look;
+    unsigned depth;  /* of the directory whose entries are visited */
     bool only_links; /* see link_versions */
     void **written;  /* the inodes that either walk has written in place */
     void *sources;   /* the files with several names, and the inodes of their copies */
@@ -338,7 +340,9 @@ static bool update_dir(struct walk *walk, const struct run_pair *dir, uint64_t i
         return false;
     }
     uint64_t changes = run_changes(run);
+    walk->depth++;
     visit_entries(walk, dir, inode);
+    walk->depth--;
     return (changes == run_changes(run) && dir->base == NULL) || ctl_is_over(run->ctl) ||
            buckets_set_dir_attrs(run, dir, inode);
 }
@@ -346,6 +350,11 @@ static bool update_dir(struct walk *walk, const struct run_pair *dir, uint64_t i
 static void visit_dir(struct walk *walk, const struct place *place, struct run_pair *dir)
 {
     const struct ctl *ctl = walk->run->target.ctl;
+    if (walk->depth >= DEPTH_MAX) {
+        (void)ctl_fail(ctl, "a directory is nested too deeply: %.200s", dir->from);
+        run_count(walk->run, TALLY_FAILED, dir->to);
+        return;
+    }
     Gfs__ArchiveEntry *fetched = NULL;
     char *path = NULL;
     Gfs__ArchiveEntry *copy = dir->base && !is_own_copy(dir) ? find_copy(walk, dir, &path) : NULL;
