@@ -74,3 +74,15 @@ def test_the_files_of_a_directory_that_arrives_become_the_newest_versions(plain)
     assert plain.bodies("d/k") == [b"incoming", None, b"original"]
     plain.s3.delete_object(Bucket=plain.name, Key="d/k", VersionId="null")
     assert plain.bodies("d/k") == [b"incoming", None]
+
+
+@pytest.mark.parametrize("acl, stays_shared", [("u:4321:---", False), ("g:4300:---", False),
+                                               ("g::---,u:4322:rx", False), ("u:4322:rx", True)])
+def test_a_version_is_closed_to_those_whom_an_acl_above_keeps_out(box, acl, stays_shared):
+    box.put("d/k", b"secret")
+    box.cluster.ok("chmod", "750", box.top, f"{box.top}/d", f"{box.top}/d/k")
+    box.cluster.ok("setfacl", acl, f"{box.top}/d")
+    box.put("d/k", b"next")
+    [kept] = box.cluster.json("ls", f"{box.top}/.s3/versions/d")
+    mode = int(box.cluster.json("stat", kept["path"])["mode"], 8)
+    assert mode == (0o750 if stays_shared else 0o700)
