@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import io
 import os
+import warnings
 from ctypes import (byref, c_bool, c_char_p, c_int, c_int64, c_uint8, c_uint32, c_uint64, c_void_p,
                     create_string_buffer)
 from typing import Any, Iterable, Iterator
@@ -16,7 +17,7 @@ from ._inode_structs import Call
 from ._library import lib
 from ._struct import take, text
 from .admin import Admin
-from .errors import GfsError
+from .errors import BadRecordError, GfsError
 from .file import Buffered, Follower, RawFile, open_file
 from .inodes import Inodes, umask
 from .locks import locked
@@ -210,10 +211,15 @@ class Client(Admin, Inodes):
 
     def append(self, path: Path, records: Any) -> list[int]:
         """Appends a record, or each of a list, exactly once; makes the file. Returns their offsets.
-        BadRecordError: the file has plain bytes. For many calls: open_raw(path, WRITE | CREATE).append."""
+        It warns if the file has plain bytes. For many calls: open_raw(path, WRITE | CREATE).append."""
         with self.open_raw(path, OpenFlags.READ | OpenFlags.WRITE | OpenFlags.CREATE) as file:
-            with contextlib.suppress(PermissionError):  # a user who may only write cannot check
+            try:
                 call(lib.gfs_check_records, file._handle)
+            except BadRecordError:
+                warnings.warn(f'{file.name}: not a record file, so the record\'s binary header stays in its data; '
+                              'to add plain bytes, open it in mode "ab"', RuntimeWarning, stacklevel=2)
+            except PermissionError:  # a user who may only write cannot check
+                pass
             if isinstance(records, (bytes, bytearray, memoryview)):
                 return [file.append(records)]
             return file.append_many(list(records))

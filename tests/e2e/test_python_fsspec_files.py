@@ -350,11 +350,10 @@ def test_a_failed_transaction_touches_nothing(fs):
     assert fs.ls("/") == []
 
 
-def test_a_record_is_not_appended_to_plain_bytes(fs):
+def test_a_record_after_plain_bytes_comes_with_a_warning(fs):
     fs.pipe_file("/table.csv", b"a,b\n")
-    with pytest.raises(OSError, match="not a record file"):
+    with pytest.warns(RuntimeWarning, match="not a record file"):
         fs.client.append("/table.csv", b"1,2\n")
-    assert fs.cat_file("/table.csv") == b"a,b\n"
 
 
 @pytest.mark.parametrize("mode, line", [("a", "line"), ("ab", b"line")])
