@@ -180,6 +180,7 @@ enum gfs_err gfs_set_owner(struct gfs *fs, const char *path, uint32_t uid, uint3
     msg.set_gid = gid != GFS_OWNER_KEEP;
     msg.gid = gid;
     msg.recursive = recursive;
+    msg.clears_setid = true;
     return inode_setattr(fs, "set owner of", path, &msg, ret_changed);
 }
 

@@ -59,7 +59,7 @@ enum gfs_err service_setattr_args(const struct request *request, const Gfs__Seta
         .acl = msg->acl,
         .acl_count = msg->n_acl,
         .clears_setid =
-            (msg->set_uid || msg->set_gid) && (!msg->set_mode || service_setattr_is_posix(msg)),
+            (msg->set_uid || msg->set_gid) && (msg->clears_setid || service_setattr_is_posix(msg)),
         .user = request->user.ids,
         .keeps_dir_setgid = !service_setattr_is_posix(msg),
     };
