@@ -242,15 +242,31 @@ def test_a_locked_null_version_stays_the_only_one(site, s3, bucket):
 
 
 @pytest.mark.parametrize("hide", ["put_object", "delete_object"])
-def test_a_locked_version_keeps_an_id_that_is_older_than_the_others(site, s3, locked, hide):
+@pytest.mark.parametrize("how", ["snapshot", "mv"])
+def test_a_locked_version_keeps_the_id_with_which_it_arrived(site, s3, locked, hide, how):
+    """That of a clone is older than the key's others."""
     name = put(s3, locked, "new/k") | {"Key": "d/k"}
     s3.put_object(Bucket=locked, Key="d/k", Body=b"later")
     s3.delete_object(Bucket=locked, Key="d/k")
-    site.cluster.ok("mv", f"/buckets/{locked}/new", f"/buckets/{locked}/d")
+    site.cluster.ok(how, f"/buckets/{locked}/new", f"/buckets/{locked}/d")
+    shown = s3.head_object(Bucket=locked, Key="d/k")["VersionId"]
+    assert (shown == name["VersionId"]) == (how == "snapshot")
+    name["VersionId"] = shown
     s3.put_object_legal_hold(**name, LegalHold={"Status": "ON"})
     getattr(s3, hide)(Bucket=locked, Key="d/k")
     assert s3.get_object(**name)["Body"].read() == b"data"
     assert error_of(s3.delete_object, **name) == DENIED
+
+
+def test_a_lock_holds_after_its_directory_has_left_and_returned(site, s3, locked):
+    put(s3, locked, "d/k")
+    for source, target in ("d", "e"), ("e", "d"):
+        site.cluster.ok("mv", f"/buckets/{locked}/{source}", f"/buckets/{locked}/{target}")
+    name = {"Bucket": locked, "Key": "d/k"}
+    s3.put_object_legal_hold(**name, LegalHold={"Status": "ON"})
+    version = s3.head_object(**name)["VersionId"]
+    s3.delete_object(**name)
+    assert error_of(s3.delete_object, **name, VersionId=version) == DENIED
 
 
 def test_only_the_gateways_own_directories_escape_a_default(site, s3, locked, bucket):
