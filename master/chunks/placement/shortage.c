@@ -133,13 +133,15 @@ static void describe_too_few(const struct registry *registry, const bool *assume
     uint32_t usable = census.servers[USABLE] + census.servers[UNRESPONSIVE];
     census.servers[UNRESPONSIVE] = 0;
     describe_census(&census);
-    const char *lower = census.servers[DRAINING] > 0
-                            ? ", or lower the goal (trash and snapshots keep theirs)"
-                            : ", or lower the goal";
     snprintf(ret_text, SHORTAGE_TEXT_BYTES, "too few %s: %u usable%s; %s%s",
              for_parts ? "machines or chunkservers for the code" : "chunkservers for the goal",
              usable, census.states, assumed_down != NULL ? "add a chunkserver" : census.remedy,
-             for_parts ? ", or recode and purge trash" : lower);
+             for_parts ? ", or recode and purge trash" : ", or lower the goal");
+    static const char note[] = " (trash and snapshots keep theirs)";
+    size_t len = strlen(ret_text);
+    if (!for_parts && census.servers[DRAINING] > 0 && len + sizeof(note) <= SHORTAGE_TEXT_BYTES) {
+        memcpy(ret_text + len, note, sizeof(note));
+    }
 }
 
 void shortage_describe(enum shortage shortage, const struct registry *registry,
