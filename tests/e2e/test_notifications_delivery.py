@@ -480,7 +480,8 @@ def test_only_an_upload_looks_like_a_copy_by_mc(site, hook):
     hook.subscribe({"QueueArn": f"arn:minio:sqs::{hook.name}:webhook"})
     hook.put("k", Metadata={"Mm-Source-Mtime": "then", "own": "kept"})
     site.ok("mv", f"{hook.top}/k", f"{hook.top}/renamed")
-    uploaded, _, renamed = [set(one["s3"]["object"].get("userMetadata", ())) for one in hook.take(3)]
+    uploaded, _, renamed = [set(one["s3"]["object"].get("userMetadata", ()))
+                            for one in hook.take(3)]
     assert uploaded - renamed == {"X-Amz-Meta-Mm-Source-Mtime"} and "X-Amz-Meta-Own" in renamed
 
 
