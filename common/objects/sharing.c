@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define SEARCH 1U
+
 static void add(struct sharing *sharing, unsigned kind, uint32_t id, unsigned rights)
 {
     assert(sharing->count < SHARING_ENTRIES_MAX);
@@ -29,6 +31,22 @@ struct sharing sharing_of(uint32_t uid, uint32_t gid, uint32_t mode, const struc
     return sharing;
 }
 
+bool sharing_read(uint32_t uid, uint32_t gid, uint32_t mode, const void *acl, size_t acl_bytes,
+                  struct sharing *ret_sharing)
+{
+    uint64_t changes[ACL_XATTR_CHANGES_MAX];
+    uint32_t changed_mode = mode & 07777U;
+    struct acl list = {0};
+    size_t count = 0;
+    if (acl_bytes > 0 &&
+        (acl_xattr_decode(acl, acl_bytes, changed_mode, 0, changes, &count) != GFS_OK ||
+         acl_change(&list, &changed_mode, changes, count, false) != GFS_OK)) {
+        return false;
+    }
+    *ret_sharing = sharing_of(uid, gid, mode, &list);
+    return true;
+}
+
 /* What the user or group of an entry has. */
 static unsigned rights_of(const struct sharing *sharing, uint64_t entry)
 {
@@ -42,6 +60,26 @@ static unsigned rights_of(const struct sharing *sharing, uint64_t entry)
         }
     }
     return is_named ? rights : sharing->other;
+}
+
+/* The last entry of each is its owning group. A user whom only the directory names may be a member
+ * of any group of the bucket. */
+bool sharing_keeps_out(const struct sharing *dir, const struct sharing *bucket)
+{
+    bool keeps_out = false;
+    bool compares_groups = dir->count > 1 && dir->gid == bucket->gid;
+    for (size_t i = 0; i < bucket->count - !compares_groups; i++) {
+        uint64_t entry = bucket->entries[i];
+        bool is_owner = acl_kind(entry) == ACL_USER && acl_id(entry) == dir->uid;
+        keeps_out |= !is_owner && (acl_rights(entry) & ~rights_of(dir, entry) & SEARCH) != 0;
+    }
+    struct sharing open = *bucket;
+    open.other = SEARCH;
+    for (size_t i = 0; i < dir->count - 1; i++) {
+        uint64_t entry = dir->entries[i];
+        keeps_out |= (rights_of(&open, entry) & ~acl_rights(entry) & SEARCH) != 0;
+    }
+    return keeps_out;
 }
 
 void sharing_narrow(struct sharing *sharing, const struct sharing *now)

@@ -41,6 +41,12 @@ struct sharing {
 
 /* acl may be NULL. */
 struct sharing sharing_of(uint32_t uid, uint32_t gid, uint32_t mode, const struct acl *acl);
+/* The same from the attribute of the access ACL, which may be empty. False: that is malformed. */
+bool sharing_read(uint32_t uid, uint32_t gid, uint32_t mode, const void *acl, size_t acl_bytes,
+                  struct sharing *ret_sharing);
+/* Whether the ACL of a directory, or the lack of one, may keep out somebody whom its bucket admits.
+ * What the bucket stores about that directory elsewhere is then for its owner alone. */
+bool sharing_keeps_out(const struct sharing *dir, const struct sharing *bucket);
 /* Takes away what `now` does not give. */
 void sharing_narrow(struct sharing *sharing, const struct sharing *now);
 

@@ -73,17 +73,8 @@ bool permissions_is_acl(const char *xattr_name)
 static bool read_permissions(const Gfs__ArchiveEntry *entry, struct sharing *ret_sharing)
 {
     const ProtobufCBinaryData value = entry_xattr(entry, ACCESS_ACL);
-    uint64_t changes[ACL_XATTR_CHANGES_MAX];
-    uint32_t mode = entry->attrs->mode & ALLPERMS;
-    struct acl acl = {0};
-    size_t count = 0;
-    if (value.len > 0 &&
-        (acl_xattr_decode(value.data, value.len, mode, 0, changes, &count) != GFS_OK ||
-         acl_change(&acl, &mode, changes, count, false) != GFS_OK)) {
-        return false;
-    }
-    *ret_sharing = sharing_of(entry->attrs->uid, entry->attrs->gid, entry->attrs->mode, &acl);
-    return true;
+    const Gfs__ArchiveAttrs *attrs = entry->attrs;
+    return sharing_read(attrs->uid, attrs->gid, attrs->mode, value.data, value.len, ret_sharing);
 }
 
 bool permissions_admit_more(const Gfs__ArchiveEntry *a, const Gfs__ArchiveEntry *b)

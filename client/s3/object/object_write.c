@@ -133,6 +133,35 @@ struct gfs_file *object_file(struct object_writer *writer)
     return writer->file;
 }
 
+/* False: they are not known. */
+static bool read_permissions(struct request *request, const struct gfs_inode_attr *dir,
+                             struct sharing *ret_sharing)
+{
+    char *acl = NULL;
+    size_t len_bytes = 0;
+    enum gfs_err err = dir->has_xattrs ? gfs_getxattr_at(request->gateway->fs, dir->inode, "",
+                                                         "system.posix_acl_access", &acl,
+                                                         &len_bytes, &request->call)
+                                       : GFS_ERR_NO_ATTR;
+    bool is_known = (err == GFS_OK || err == GFS_ERR_NO_ATTR) &&
+                    sharing_read(dir->uid, dir->gid, dir->mode, acl, len_bytes, ret_sharing);
+    gfs_free(acl);
+    return is_known;
+}
+
+static bool acl_keeps_out(struct request *request, const struct gfs_inode_attr *dir)
+{
+    const struct bucket *bucket = request->bucket;
+    const struct gfs_inode_attr top = {.inode = bucket->inode,
+                                       .mode = bucket->mode,
+                                       .uid = bucket->dir_uid,
+                                       .gid = bucket->gid,
+                                       .has_xattrs = bucket->has_posix_acl};
+    struct sharing own, shared;
+    return !read_permissions(request, dir, &own) || !read_permissions(request, &top, &shared) ||
+           sharing_keeps_out(&own, &shared);
+}
+
 uint32_t object_mode_below(struct request *request, const char *key)
 {
     const struct bucket *bucket = request->bucket;
@@ -151,7 +180,8 @@ uint32_t object_mode_below(struct request *request, const char *key)
         if (!admits_others && (bucket->mode & S_IXOTH) != 0) {
             mode &= ~(uint32_t)S_IRWXO;
         }
-        if (dir.gid == bucket->gid ? (dir.mode & S_IXGRP) == 0 : !admits_others) {
+        if ((dir.gid == bucket->gid ? (dir.mode & S_IXGRP) == 0 : !admits_others) ||
+            acl_keeps_out(request, &dir)) {
             mode &= S_IRWXU;
         }
     }

@@ -269,6 +269,48 @@ static bool leads_to_archive(const struct namespace *ns, const struct inode *buc
     return at->dir == private_dir_of(ns, bucket) && path_name_compare(&at->name, &archive) == 0;
 }
 
+/* The version that a file at this path in the archive is, or would be. False: none. */
+static bool version_of_path(const struct namespace *ns, struct inode *bucket,
+                            const struct ns_resolved *at, struct ns_object *ret_object,
+                            struct version_id *ret_id)
+{
+    struct path_name rest = at->name;
+    if (ns_resolved_missing(at) >= 2) {
+        rest.len_bytes = (uint32_t)(at->path.data + at->path.len_bytes - rest.data);
+    }
+    char buffer[COMPOUND_KEY_BYTES];
+    char *key = spell_key(ns, at->dir, rest, archive_of(ns, bucket), buffer);
+    const char *suffix = key != NULL ? compound_key_split(key) : NULL;
+    return suffix != NULL && version_id_parse_suffix(suffix, ret_id) &&
+           ns_object_init(ns, bucket, (struct ns_bytes){(uint8_t *)key, strlen(key)}, ret_object) ==
+               GFS_OK;
+}
+
+bool ns_may_change_archive(const struct namespace *ns, const struct ns_user *user,
+                           const struct ns_resolved *at, bool is_tree)
+{
+    struct inode *bucket = bucket_above(ns, at->dir);
+    if (bucket == NULL || ns_owns(ns, user, bucket)) {
+        return true;
+    }
+    if (!ns_is_in_archive(ns, at->dir)) {
+        return !is_tree || !leads_to_archive(ns, bucket, at);
+    }
+    struct ns_object object;
+    struct version_id id;
+    if (is_tree || !version_of_path(ns, bucket, at, &object, &id)) {
+        return !is_tree;
+    }
+    struct ns_version_name name;
+    ns_version_resolve(ns, &object, NULL, &name);
+    const struct inode *dir = name.at.dir;
+    bool may = dir != NULL && ns_may(ns, user, dir, NS_MAY_WRITE | NS_MAY_SEARCH);
+    for (; may && dir != bucket; dir = inode_parent(ns, dir)) {
+        may = ns_may_search(ns, user, dir);
+    }
+    return may;
+}
+
 bool ns_would_hide_locked(const struct namespace *ns, const struct ns_resolved *at, bool is_tree)
 {
     struct inode *bucket = ns_retention_is_used(ns) ? versioning_above(ns, at->dir) : NULL;
@@ -282,18 +324,9 @@ bool ns_would_hide_locked(const struct namespace *ns, const struct ns_resolved *
     if (is_tree) {
         return true;
     }
-    struct path_name rest = at->name;
-    if (!has_parents) {
-        rest.len_bytes = (uint32_t)(at->path.data + at->path.len_bytes - rest.data);
-    }
-    char buffer[COMPOUND_KEY_BYTES];
-    char *key = spell_key(ns, at->dir, rest, archive_of(ns, bucket), buffer);
-    const char *suffix = key != NULL ? compound_key_split(key) : NULL;
     struct version_id id;
     struct ns_object object;
-    if (suffix == NULL || !version_id_parse_suffix(suffix, &id) ||
-        ns_object_init(ns, bucket, (struct ns_bytes){(uint8_t *)key, strlen(key)}, &object) !=
-            GFS_OK) {
+    if (!version_of_path(ns, bucket, at, &object, &id)) {
         return false;
     }
     struct ns_version known;

@@ -61,6 +61,11 @@ bool ns_prefix_of(const struct namespace *ns, const struct inode *dir,
 /* Whether a file at this path would take the id of a locked version. A directory tree is not
  * searched, and is assumed to if the bucket has any. REQUIRES: ns_resolved_has_name. */
 bool ns_would_hide_locked(const struct namespace *ns, const struct ns_resolved *at, bool is_tree);
+/* Whether the user may add or remove this name, if it is in an archive or leads to one. A version
+ * needs the permissions of its key's directories, and a tree the bucket's owner. REQUIRES:
+ * ns_resolved_has_name. */
+bool ns_may_change_archive(const struct namespace *ns, const struct ns_user *user,
+                           const struct ns_resolved *at, bool is_tree);
 /* Whether the file has an archived name, and no other. */
 bool ns_is_archived(const struct namespace *ns, const struct inode *file);
 

@@ -330,6 +330,22 @@ static bool hides_locked_version(const struct request *request)
     return false;
 }
 
+static bool evades_permissions(const struct request *request)
+{
+    for (uint32_t i = 0; i < request->path_count; i++) {
+        const struct request_path *path = &request->paths[i];
+        bool removes = path->effect == REQUEST_REMOVES_NAME && path->at.inode != NULL &&
+                       ns_resolved_has_name(&path->at);
+        if ((removes || adds_name(request, i)) && !ns_is_key(&path->address) &&
+            !ns_may_change_archive(request->ns, &request->user, &path->at,
+                                   removes ? ns_is_populated(path->at.inode)
+                                           : brings_tree(request, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A key has a plain and an escaped path (docs/reference/object-keys.md). Objects at one of them
  * would lose their keys to a new file or directory at the other. */
 static bool hides_objects(const struct request *request)
@@ -436,6 +452,12 @@ static enum gfs_err inspect(struct guard *guard)
     }
     if (hides_locked_version(guard->request)) {
         guard->why = "in .s3/versions it could take the place of a locked version";
+        return GFS_ERR_PERM;
+    }
+    if (evades_permissions(guard->request)) {
+        guard->why =
+            "a version in .s3/versions needs write permission in its key's directory, and a "
+            "directory there the bucket's owner";
         return GFS_ERR_PERM;
     }
     if (hides_objects(guard->request)) {

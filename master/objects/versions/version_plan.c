@@ -174,44 +174,10 @@ static enum gfs_err remove_shadowed(const struct ns_version_change *change,
                                   change->changes);
 }
 
-/* Whether a user or group of this ACL entry may search the bucket, but not the directory. */
-static bool is_kept_out(const struct namespace *ns, const struct inode *bucket,
-                        const struct inode *dir, uint64_t entry)
+static struct sharing permissions_of(const struct namespace *ns, const struct inode *dir)
 {
-    bool is_user = acl_kind(entry) == ACL_USER;
-    const struct auth_ids ids = {.has_uid = true,
-                                 .uid = is_user ? acl_id(entry) : UINT32_MAX - 1,
-                                 .gid_count = !is_user,
-                                 .gids = {acl_id(entry)}};
-    const struct ns_user user = {&ids};
-    return ns_may_search(ns, &user, bucket) && !ns_may_search(ns, &user, dir);
-}
-
-/* An entry that only the directory has may concern a member of one of the bucket's groups. */
-static bool acl_keeps_out(const struct namespace *ns, const struct inode *bucket,
-                          const struct inode *dir)
-{
-    static const struct acl none;
-    const struct ns_owner *top = inode_owner(ns, bucket);
-    const struct acl *shared = top->acl != NULL ? top->acl : &none;
-    const struct acl *own = inode_owner(ns, dir)->acl != NULL ? inode_owner(ns, dir)->acl : &none;
-    bool keeps_out =
-        own->count > 0 && is_kept_out(ns, bucket, dir, acl_entry(ACL_NAMED_GROUP, top->gid, 0));
-    for (uint32_t i = 0; i < shared->count; i++) {
-        unsigned kind = acl_kind(shared->entries[i]);
-        keeps_out |= (kind == ACL_USER || kind == ACL_NAMED_GROUP) &&
-                     is_kept_out(ns, bucket, dir, shared->entries[i]);
-    }
-    for (uint32_t i = 0; i < own->count; i++) {
-        uint64_t entry = own->entries[i];
-        bool denies = (acl_kind(entry) == ACL_USER || acl_kind(entry) == ACL_NAMED_GROUP) &&
-                      (acl_rights(entry) & 01) == 0;
-        for (uint32_t k = 0; denies && k < shared->count; k++) {
-            denies = shared->entries[k] != entry;
-        }
-        keeps_out |= denies;
-    }
-    return keeps_out;
+    const struct ns_owner *owner = inode_owner(ns, dir);
+    return sharing_of(owner->uid, owner->gid, dir->mode, owner->acl);
 }
 
 /* Whoever can read the bucket can search the archive. So a version there gives nobody the access
@@ -222,6 +188,7 @@ static uint32_t reachable_mode(const struct namespace *ns, const struct ns_objec
     struct ns_version_name name;
     ns_version_resolve(ns, object, NULL, &name);
     uint32_t mode = file->mode & 0777U;
+    const struct sharing shared = permissions_of(ns, object->bucket);
     for (const struct inode *dir = name.at.dir; dir != object->bucket;
          dir = inode_parent(ns, dir)) {
         bool is_same_group = inode_owner(ns, dir)->gid == inode_owner(ns, file)->gid;
@@ -232,7 +199,8 @@ static uint32_t reachable_mode(const struct namespace *ns, const struct ns_objec
         if (is_same_group ? (dir->mode & 010) == 0 : !lets_others) {
             mode &= ~070U;
         }
-        if (acl_keeps_out(ns, object->bucket, dir)) {
+        const struct sharing own = permissions_of(ns, dir);
+        if (sharing_keeps_out(&own, &shared)) {
             mode &= ~077U;
         }
     }
