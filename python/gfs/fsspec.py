@@ -30,8 +30,6 @@ import errno
 import functools
 import io
 import os
-import secrets
-import stat
 import threading
 import warnings
 import weakref
@@ -46,12 +44,12 @@ from fsspec.spec import AbstractFileSystem
 from fsspec.transaction import Transaction
 from fsspec.utils import isfilelike, stringify_path
 
-from . import _local_files, _paths
+from . import _copies, _local_files, _paths
 from ._fsspec_files import BlockReader, CompressedWriter, FileTransaction, Reader, TextWriter, Writer, info_of
 from .client import Client, _new_mode, check_options, connect, default_master
 from .errors import GfsError
 from .file import BUFFER_BYTES, RawFile, sync_at_exit
-from .values import Attr, OpenFlags
+from .values import OpenFlags
 
 COPY_BYTES = _local_files.COPY_BYTES
 FILE_THREADS = 8
@@ -332,47 +330,14 @@ class GFSFileSystem(AbstractFileSystem):
             else:
                 self.client.unlink(one)
 
-    def _clone(self, source: str, attr: Attr, path: str) -> bool:
-        """False: a clone would keep another owner or set-id bits, or the source is in a read-only snapshot."""
-        with self.client.open_raw(path, _WRITE["wb"]) as probe:
-            new = probe.stat()
-        if not (attr.is_symlink or attr.is_special) and (new.uid, new.gid, 0) != (
-                attr.uid, attr.gid, attr.mode & (stat.S_ISUID | stat.S_ISGID)):
-            return False
-        try:
-            self.client.snapshot(source, path)
-        except OSError as error:
-            if error.errno != errno.EROFS:
-                raise
-            return False
-        return True
-
     def cp_file(self, path1: Any, path2: Any, **kwargs: Any) -> None:
-        source, target = self._strip_protocol(path1), self._strip_protocol(path2)
-        attr = self.client.stat(source)
-        if attr.is_dir:
-            self._make_like(target, attr.mode)
-            return
-        mode = attr.mode & 0o777 & self._most_for(target)
-        self.client.mkdir(self._parent(target), parents=True)
-        beside = f"{self._parent(target).rstrip('/')}/.copy-{secrets.token_hex(8)}"
-        if not self._clone(source, attr, beside):
-            with self.client.open(source, "rb") as old, \
-                    self.client.atomic(target, permissions=mode or 0o600) as new:
-                _local_files.copy(old, new, _DEFAULT_CALLBACK)
-            return
-        try:
-            if mode != attr.mode & 0o777 and not attr.is_symlink:
-                self.client.chmod(beside, mode)
-            self.client.rename(beside, target)
-        except OSError:
-            self.client.unlink_now(beside)
-            raise
+        _copies.copy(self.client, self._strip_protocol(path1), self._strip_protocol(path2))
 
     def copy(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None,
              on_error: str | None = None, **kwargs: Any) -> None:
         on_error = on_error or ("ignore" if recursive else "raise")
-        for source, target in _paths.transfers(self, path1, self, path2, recursive, maxdepth):
+        pairs = _paths.transfers(self, path1, self, path2, recursive, maxdepth)
+        for source, target in _copies.checked(self, pairs):
             try:
                 self.cp_file(source, target, **kwargs)
             except FileNotFoundError:
@@ -389,17 +354,8 @@ class GFSFileSystem(AbstractFileSystem):
             return
         is_list = not isinstance(source, str)  # each goes whole, as one name does
         pairs = _paths.transfers(self, source, self, target, recursive and not is_list, maxdepth)
-        directories = []
-        for one, new in pairs:
-            if not is_list and self.isdir(one):
-                directories.append(one)
-                self.cp_file(one, new)
-            else:
-                self.client.mkdir(self._parent(new), parents=True)
-                self.client.rename(self._strip_protocol(one), self._strip_protocol(new))
-        for one in reversed(directories):
-            if not self.ls(one):
-                self.rmdir(one)
+        _copies.move(self, _copies.checked(self, pairs), recursive and maxdepth is None and not is_list,
+                     merges=not is_list)
 
     def _rename_into(self, source: str, target: str) -> None:
         """A target that is a directory, or ends with /, is where it goes under its own name."""
@@ -419,23 +375,6 @@ class GFSFileSystem(AbstractFileSystem):
             self.client.set_mtime(path)
 
     # ---- bytes --------------------------------------------------------------------------------------
-    def _most_for(self, path: str) -> int:
-        """The permissions that a copy may have if it replaces what is at `path`."""
-        old = self.client._regular(path)
-        if old is None:
-            return 0o777
-        if self.client._access_acl(path):
-            return 0o700
-        return 0o700 | (0o070 if old.mode & 0o040 else 0) | (0o007 if old.mode & 0o004 else 0)
-
-    def _make_like(self, path: str, source_mode: int) -> None:
-        """The copy of a directory, with its parents. It is private if its source is."""
-        is_private = source_mode & 0o055 != 0o055
-        if is_private:
-            self.client.mkdir(self._parent(path), parents=True)
-        mode = (source_mode | 0o700) & (_new_mode(0o777) or 0o755) if is_private else 0
-        self.client.mkdir(path, mode, parents=True)
-
     def _create(self, path: str, flags: OpenFlags, **options: Any) -> RawFile:
         create = self.client._open_replacement if flags & OpenFlags.ATOMIC else self.client.open_raw
         try:
@@ -583,12 +522,13 @@ class GFSFileSystem(AbstractFileSystem):
     def put_file(self, lpath: Any, rpath: Any, callback: Any = _DEFAULT_CALLBACK, mode: str = "overwrite",
                  **kwargs: Any) -> None:
         if os.path.isdir(lpath):
-            self._make_like(self._strip_protocol(rpath), os.stat(lpath).st_mode)
+            _copies.make_like(self.client, self._strip_protocol(rpath), os.stat(lpath).st_mode)
             return
         self.makedirs(self._parent(self._strip_protocol(rpath)), exist_ok=True)
         mine = os.stat(lpath).st_mode & 0o777
         if mine & 0o044 != 0o044 and not kwargs.get("permissions"):  # the usual mode would show it to more users
-            kwargs["permissions"] = mine & self._most_for(self._strip_protocol(rpath)) & (_new_mode(0o777) or 0o755)
+            most = _copies.most_for(self.client, self._strip_protocol(rpath))
+            kwargs["permissions"] = mine & most & (_new_mode(0o777) or 0o755)
         with open(lpath, "rb", buffering=0) as source, self._target(rpath, mode, kwargs) as target:
             before = os.fstat(source.fileno())
             callback.set_size(before.st_size)
