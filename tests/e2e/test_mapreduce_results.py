@@ -13,6 +13,7 @@ import pytest
 
 from test_mapreduce import Job, JobError, Lines, fs, output, total_of_good  # noqa: F401
 from gfs.mapreduce import parcel
+from gfs.mapreduce.digest import code_digest
 from gfs.mapreduce.tasks import Plan, partitioner
 
 
@@ -172,3 +173,22 @@ def test_a_failed_job_is_private_and_resumes_where_it_was_moved(fs):
     fs.snapshot("/out", "/copy")
     Job(identity).run("/f", "/copy", local=True, resume=True)
     assert lines(fs, "/copy") == ["secret"] and fs.listdir("/out") == [".job"]
+
+
+EDITS = ["def helper(): return {}\ndef run(): return [helper() for _ in 'a']",
+         "def run(value={}): pass", "LIMIT = {{'a': {}}}\ndef run(): return LIMIT",
+         "import re\nFIND = re.compile('{}')\ndef run(): return FIND",
+         "import functools\nrun = functools.partial(max, {})",
+         "def make(value): return lambda: value\nrun = make({})",
+         "class Run:\n def __call__(self): return {}\nrun = Run()",
+         "import functools\n@functools.cache\ndef helper(): return {}\ndef run(): return helper()",
+         "from gfs.mapreduce import Fixed\nrun = Fixed({})"]
+
+
+@pytest.mark.parametrize("source", EDITS)
+def test_each_kind_of_edit_changes_the_digest(source):
+    def digest(number, before=""):
+        names = {"__name__": __name__}
+        exec(before + source.format(number), names)
+        return code_digest(names["run"])
+    assert digest(1) == digest(1, "def other(): pass\n") != digest(2)

@@ -13,7 +13,6 @@ import ast
 import contextlib
 import dataclasses
 import functools
-import hashlib
 import importlib.abc
 import importlib.util
 import inspect
@@ -87,6 +86,14 @@ def _is_installed(root: pathlib.Path) -> bool:
         str(root) in (sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"))
 
 
+def is_users(module: types.ModuleType | None) -> bool:
+    """Whether it is a script, a notebook or a module that is neither installed nor ours."""
+    name = getattr(module, "__name__", "").partition(".")[0]
+    file = getattr(module, "__file__", None) or ""
+    return name == "__main__" or (bool(file) and name != _OWN and not any(
+        map(_is_installed, pathlib.Path(file).parents)))
+
+
 def _imported_names(source: bytes) -> list[str]:
     """Those that may be modules, with their packages."""
     names: list[str] = []
@@ -155,27 +162,6 @@ def _unwrapped(function: Any) -> Any:
     while isinstance(function, functools.partial):
         function = function.func
     return inspect.unwrap(function) if callable(function) else function
-
-
-def _code_text(code: Any) -> str:
-    if isinstance(code, types.CodeType):
-        return repr((code.co_code, code.co_names, list(map(_code_text, code.co_consts))))
-    return repr(sorted(map(repr, code)) if isinstance(code, frozenset) else code)
-
-
-def code_digest(*functions: Any) -> str:
-    """Changes with their code, and that of the functions of their modules that they call by name."""
-    digest = hashlib.sha256()
-    found = list(map(_unwrapped, functions))
-    for function in found:
-        if not inspect.isfunction(function):
-            digest.update(getattr(function, "__qualname__", type(function).__qualname__).encode())
-            continue
-        digest.update(_code_text(function.__code__).encode())
-        for called in map(function.__globals__.get, function.__code__.co_names):
-            if inspect.isfunction(called) and called.__module__ == function.__module__ and called not in found:
-                found.append(called)
-    return digest.hexdigest()
 
 
 def send(client: Client, plan: Any) -> Parcel:

@@ -11,10 +11,10 @@ from typing import Any, Callable
 
 from ..client import Client, connect
 from ..values import Attr
+from .digest import code_digest
 from .driver import Driver, JobError, Report
 from .inputs import cut, file_state, input_files
 from .job import Job
-from .parcel import code_digest
 from .pools import DaskPool, LocalPool
 from .status import StatusPage
 from .tasks import Plan, sample_cuts
