@@ -5,6 +5,7 @@ import bz2
 import dataclasses
 import datetime
 import gzip
+import lzma
 import operator
 import sys
 
@@ -192,3 +193,14 @@ def test_each_kind_of_edit_changes_the_digest(source):
         exec(before + source.format(number), names)
         return code_digest(names["run"])
     assert digest(1) == digest(1, "def other(): pass\n") != digest(2)
+
+
+@pytest.mark.parametrize("pack", [bz2.compress, lzma.compress])
+def test_every_stream_of_a_compressed_input_counts(fs, pack):
+    fs.write("/padded", pack(b"one\ntw") + bytes(8) + pack(b"o\n" + b"x" * (5 << 20)) + bytes(4))
+    assert Job(identity).run("/padded", "/out", local=True).records == 3
+    assert lines(fs)[:2] == ["one", "two"]
+    for name, rest in ("damaged", b"??" + pack(b"two\n")[2:]), ("cut", pack(b"two\n")[:-5]):
+        fs.write(f"/{name}", pack(b"one\n") + rest)
+        with pytest.raises(JobError, match=f"/{name}: damaged"):
+            Job(identity).run(f"/{name}", f"/{name}.out", local=True)

@@ -6,12 +6,16 @@ begins there, and reads the last one to its end, in the next chunk if need be. S
 
 from __future__ import annotations
 
+import bz2
 import dataclasses
-import importlib
+import gzip
+import lzma
 import re
+import zlib
 from typing import Any, Iterator
 
 from ..client import Client
+from ..errors import GfsError
 from ..file import RECORD_HEADER_BYTES, RawFile
 from ..values import Attr, ReplicaState
 
@@ -181,6 +185,29 @@ class Records(Format):
             yield batch
 
 
+def _unpacked(file: RawFile, module: str) -> Iterator[bytes]:
+    """All streams. The files of bz2 and lzma would take a damaged one, or padding, for the end."""
+    try:
+        if module == "gzip":
+            with gzip.open(file) as text:
+                yield from iter(lambda: text.read(BLOCK_BYTES), b"")
+            return
+        stream: Any = None
+        data = b""
+        while (stream and not stream.needs_input) or data or (data := file.read(BLOCK_BYTES)):
+            if stream is None and not (data := data.lstrip(b"\0")):
+                continue
+            stream = stream or (bz2.BZ2Decompressor() if module == "bz2" else lzma.LZMADecompressor())
+            yield stream.decompress(data, BLOCK_BYTES)
+            stream, data = (None, stream.unused_data) if stream.eof else (stream, b"")
+        if stream is not None:
+            raise EOFError("it ends in the middle of a stream")
+    except GfsError:
+        raise
+    except (OSError, EOFError, lzma.LZMAError, zlib.error) as error:
+        raise InputError(f"{file.name}: damaged: {error}") from None
+
+
 def _whole_lines(file: RawFile, begin: int, end: int) -> Iterator[bytes]:
     """Blocks of whole lines: those that begin in [begin, end). A compressed file is all in its first part."""
     magic = _BINARY.match(file.pread(RECORD_HEADER_BYTES, 0))
@@ -190,12 +217,15 @@ def _whole_lines(file: RawFile, begin: int, end: int) -> Iterator[bytes]:
     if module == "zstd":
         raise InputError(f"{file.name}: zstd is not supported; unpack it, or use gzip, bzip2 or xz")
     if module:
-        with importlib.import_module(module).open(file) as text:
-            while begin == 0 and (block := text.read(BLOCK_BYTES)):
-                rest = text.readline(LINE_MAX_BYTES)
-                if len(rest) == LINE_MAX_BYTES:
-                    raise InputError(f"{file.name}: a line of more than {LINE_MAX_BYTES >> 20} MiB: is it text?")
-                yield block + rest
+        rest = b""
+        for block in _unpacked(file, module) if begin == 0 else ():
+            lines, newline, rest = (rest + block).rpartition(b"\n")
+            if newline:
+                yield lines + newline
+            if len(rest) > LINE_MAX_BYTES:
+                raise InputError(f"{file.name}: a line of more than {LINE_MAX_BYTES >> 20} MiB: is it text?")
+        if rest:
+            yield rest
         return
     at = max(0, begin - 1)  # the byte before tells whether a line begins here
     inside = begin > 0  # a line of the part before
