@@ -302,6 +302,7 @@ def test_the_error_of_a_skipped_event_is_not_blamed_on_the_next(site):
         assert "400" in hook.info()["error"]
         site.ok("webhook", "skip", hook.name)
         assert hook.info()["error"] == ""
+        assert "no event waits" in site.fails("webhook", "skip", hook.name).err
         assert hook.take(1)[0]["s3"]["object"]["size"] == 1
 
 

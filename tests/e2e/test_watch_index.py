@@ -450,3 +450,11 @@ def test_a_new_file_is_announced_although_a_key_below_it_renames_it(site, bucket
     site.ok("append", f"{bucket.top}/k", stdin=b"record")
     bucket.put("k/below")
     bucket.check()
+
+
+def test_a_bucket_inside_another_has_no_private_directory(site, bucket):
+    inner = unique("inner")
+    bucket.s3.create_bucket(Bucket=inner)
+    site.ok("mv", f"/buckets/{inner}", f"{bucket.top}/old")
+    bucket.put("old/.s3/new")
+    bucket.check()

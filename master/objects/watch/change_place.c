@@ -13,14 +13,24 @@
 #define ALL_LIST   0555U
 #define ESCAPE     ".s3f-"
 
-bool change_is_bucket_storage(const struct namespace *ns, const struct inode *dir,
-                              struct path_name name)
+static bool is_bucket(const struct namespace *ns, const struct inode *dir)
 {
     static const struct ns_bytes mark = {(const uint8_t *)SHARING_XATTR, sizeof(SHARING_XATTR) - 1};
     struct ns_bytes value;
-    return name.len_bytes == strlen(GFS_OBJECT_PRIVATE_DIR) &&
-           memcmp(name.data, GFS_OBJECT_PRIVATE_DIR, name.len_bytes) == 0 &&
-           xattr_list_find(ns_rare(ns, dir)->xattrs, mark, &value);
+    return xattr_list_find(ns_rare(ns, dir)->xattrs, mark, &value);
+}
+
+bool change_is_bucket_storage(const struct namespace *ns, const struct inode *dir,
+                              struct path_name name)
+{
+    if (name.len_bytes != strlen(GFS_OBJECT_PRIVATE_DIR) ||
+        memcmp(name.data, GFS_OBJECT_PRIVATE_DIR, name.len_bytes) != 0 || !is_bucket(ns, dir)) {
+        return false;
+    }
+    do { /* inside another bucket, it is ordinary data */
+        dir = dir->id != NS_ROOT_INODE ? inode_parent(ns, dir) : NULL;
+    } while (dir != NULL && !is_bucket(ns, dir));
+    return dir == NULL;
 }
 
 static bool is_bucket_storage(const struct namespace *ns, const struct dentry *dentry)

@@ -114,6 +114,8 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
         record->gaps =
             record->lost + record->gaps > record->announced_lost; /* a notice stays due */
         record->lost = record->announced_lost = 0;
+    } else if (next != NULL && webhook->has_skipped && webhook->error[0] == '\0') {
+        return op_refuse(op, GFS_ERR_BUSY, "the receiver has not refused the next event");
     } else if (next != NULL) {
         char *path = strndup((const char *)next->packed + next->path_at, next->path_bytes);
         if (path == NULL) {
@@ -125,7 +127,8 @@ static enum gfs_err apply_change(struct op *op, struct request *request)
         webhook->record->skipped = path;
         change_log_acknowledge(&watch->log, next, webhook->record->slot);
         webhook->record->cursor = next->number;
-        webhook->error[0] = '\0'; /* the next event has yet to be tried */
+        webhook->error[0] = '\0';
+        webhook->has_skipped = true;
     } else {
         return op_refuse(op, GFS_ERR_INVAL, "no event waits for that webhook");
     }

@@ -20,6 +20,7 @@ struct webhook {
     uint64_t bid;
     bool has_current_bid; /* of a gateway after 0.5.0, which outbids older ones */
     int64_t test_until_ms;
+    bool has_skipped; /* so the next event may not have been tried yet */
     char error[WEBHOOK_ERROR_BYTES], test_answer[WEBHOOK_ERROR_BYTES];
     struct tree_strays strays;
 };
