@@ -320,6 +320,9 @@ GFS_API enum gfs_err gfs_extents(struct gfs_file *file, struct gfs_extent **ret_
                                  size_t extent_size, size_t *ret_count) GFS_MUST_CHECK;
 /* Attributes of an open file, asked of the master. The size includes its own unsynced writes. */
 GFS_API enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr) GFS_MUST_CHECK;
+/* After gfs_fstat: may someone be changing the bytes? The times show that only once it syncs.
+ * *ret_is_unsynced (may be NULL): it has begun to write to existing chunks, and has not synced. */
+GFS_API bool gfs_has_writer(struct gfs_file *file, bool *ret_is_unsynced);
 
 GFS_API enum gfs_err gfs_stat(struct gfs *fs, const char *path,
                               struct gfs_attr *ret_attr) GFS_MUST_CHECK;

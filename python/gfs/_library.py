@@ -143,6 +143,7 @@ OTHERS = {
     "gfs_seek": (None, P, U64),
     "gfs_closedir": (None, P),
     "gfs_record_max": (SIZE, P),
+    "gfs_has_writer": (BOOL, P, P),
     "gfs_backup_close": (None, P),
     "gfs_trash_close": (None, P),
     "gfs_watch_close": (None, P),

@@ -8,7 +8,7 @@ import io
 import itertools
 import threading
 import weakref
-from ctypes import byref, c_char_p, c_size_t, c_uint64, c_void_p, string_at
+from ctypes import byref, c_bool, c_char_p, c_size_t, c_uint64, c_void_p, string_at
 from typing import Any, Callable, Iterator, TypeVar
 
 from . import _inode_structs
@@ -226,6 +226,14 @@ class RawFile(io.RawIOBase):
         attr = Attr.C()
         call(lib.gfs_fstat, self._handle, byref(attr))
         return take(attr, Attr)
+
+    def has_writer(self, *, unsynced: bool = False) -> bool:
+        """After `stat`: may someone be changing the bytes? The times show that only once it syncs.
+        `unsynced` counts only one that has begun to write to existing chunks and not synced."""
+        is_unsynced = c_bool()
+        with self._handle as pointer:
+            has_writer: bool = lib.gfs_has_writer(pointer, byref(is_unsynced))
+        return is_unsynced.value if unsynced else has_writer
 
     def preadinto(self, target: Any, offset: int) -> int:
         """Reads at `offset` into any writable buffer, without a copy; less only at the end."""

@@ -432,7 +432,8 @@ static enum ctl_exit cluster_verify(struct source *source)
     if (now.size_bytes < source->size_bytes) {
         return fail_changed(source);
     }
-    return now.ctime_ms == source->attr.ctime_ms ? CTL_OK : verify_by_reading(source);
+    bool is_doubtful = now.ctime_ms != source->attr.ctime_ms || gfs_has_writer(source->file, NULL);
+    return is_doubtful ? verify_by_reading(source) : CTL_OK;
 }
 
 enum ctl_exit source_verify(struct source *source)

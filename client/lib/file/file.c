@@ -361,6 +361,18 @@ enum gfs_err gfs_fstat(struct gfs_file *file, struct gfs_attr *ret_attr)
     return err;
 }
 
+bool gfs_has_writer(struct gfs_file *file, bool *ret_is_unsynced)
+{
+    struct reader *reader = &file->cache->reader;
+    pthread_mutex_lock(&reader->lock);
+    bool has_writer = reader->has_writer;
+    if (ret_is_unsynced != NULL) {
+        *ret_is_unsynced = reader->is_unsynced;
+    }
+    pthread_mutex_unlock(&reader->lock);
+    return has_writer;
+}
+
 /* ---- write --------------------------------------------------------------------------------- */
 
 enum gfs_err file_check_usable(const struct gfs_file *file, const char *what)

@@ -84,6 +84,8 @@ enum gfs_err locations_take(void *arg, const ProtobufCMessage *msg)
     const Gfs__ChunksReply *reply = (const Gfs__ChunksReply *)msg;
     struct locations_reply *out = arg;
     locations_drop(out);
+    out->has_writer = reply->has_writer;
+    out->is_unsynced = reply->is_unsynced;
     enum gfs_err err = attr_take(reply->attr, &out->attr);
     if (err == GFS_OK && out->attr.type != GFS_TYPE_FILE) {
         err = GFS_ERR_PROTO;

@@ -10,6 +10,7 @@
 struct locations_reply {
     struct gfs *fs;
     struct gfs_attr attr;
+    bool has_writer, is_unsynced;
     size_t count;
     struct location *locations[READER_LOCATIONS_PAGE];
 };

@@ -48,6 +48,7 @@ struct reader {
     const struct context *context; /* of its requests; NULL: none */
     uint64_t invalidations;        /* so far */
     bool size_is_stale;            /* size_bytes may predate the last of them */
+    bool has_writer, is_unsynced;  /* as last told; see gfs_has_writer */
     struct location_cache cache;
     uint64_t size_bytes;         /* of the file, as last told */
     uint64_t commits;            /* of the file's own writer, when the cache was last emptied */

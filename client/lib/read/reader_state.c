@@ -75,6 +75,8 @@ enum gfs_err reader_fetch(struct reader *reader, uint32_t first, uint32_t limit,
         location_cache_put(&reader->cache, location_ref(reply.locations[i]));
     }
     reader->size_bytes = reply.attr.size_bytes;
+    reader->has_writer = reply.has_writer;
+    reader->is_unsynced = reply.is_unsynced;
     pthread_mutex_unlock(&reader->lock);
     locations_drop(&reply);
     if (ret_attr != NULL) {

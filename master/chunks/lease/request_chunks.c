@@ -144,6 +144,9 @@ enum gfs_err service_list_chunks(struct op *op, const struct request *request,
         reply->n_chunks = i + 1;
     }
     reply->chunks = infos;
+    if (request->follower == NULL) {
+        service_stable_fill_writers(op->service, inode_id(inode), reply);
+    }
     if (msg->for_cache && request->follower == NULL) {
         service_stable_fill(op, inode, reply);
     }

@@ -36,6 +36,7 @@ enum gfs_err service_append_commit(struct service *service, const struct chunk *
                                            .version = chunk->version,
                                            .length_bytes = length_bytes};
     *ret_inode = attr.inode;
+    service_stable_note_commit(service, inode_id(inode));
     return ns_commit_appended(service_ns(service), inode,
                               (uint64_t)index * attr.chunk_size_bytes + length_bytes, &commit, 1,
                               service_wall_ms(), service_changes(service));

@@ -213,6 +213,14 @@ static bool is_stable(struct service *service, const struct chunk *chunk, bool h
     return chunk->references > 1 || now_ms >= module_servers(service)->started_ms + lease_ms;
 }
 
+void service_stable_fill_writers(struct service *service, uint64_t inode, Gfs__ChunksReply *reply)
+{
+    const struct service_leased_file *file = find(service, inode);
+    reply->is_unsynced = file != NULL && file->awaits_commit;
+    reply->has_writer = reply->is_unsynced || (file != NULL && file->outdates_pages) ||
+                        sessions_has_writer(service_sessions(service), inode);
+}
+
 void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksReply *reply)
 {
     struct service *service = op->service;

@@ -43,8 +43,8 @@ class Piece:
     end: int
     state: tuple  # inode, size, time of the last change
 
-    def check(self, attr: Attr) -> None:
-        if file_state(attr) != self.state:
+    def check(self, attr: Attr, is_being_written: bool = False) -> None:
+        if is_being_written or file_state(attr) != self.state:
             raise InputError(f"{self.path} was changed during the job")
 
 
@@ -266,3 +266,4 @@ def records(client: Client, part: Part, form: Format) -> Iterator[tuple[str, lis
             for batch in form.batches(file, piece.begin, piece.end):
                 yield piece.path, batch
             piece.check(client.stat(piece.path))
+            piece.check(file.stat(), is_being_written=file.has_writer(unsynced=True))
