@@ -50,3 +50,14 @@ def test_a_member_does_not_read_the_parts_of_an_upload_into_a_closed_folder(at, 
     at.ann.upload_part(**upload, PartNumber=1, Body=b"secret")
     files = [one["path"] for one in at.cluster.json("find", "--type", "f", f"{TOP}/.s3/uploads")]
     assert any(b"secret" in bob("cat", path).out for path in files) == (closing not in CLOSINGS)
+
+
+def test_an_unreadable_object_is_listed_with_its_own_id_and_without_its_digest(at, bob):
+    def listed(field):
+        versions = at.ann.list_object_versions(Bucket="box", Prefix="open/")["Versions"]
+        return [version[field] for version in versions]
+
+    ids, etags = listed("VersionId"), listed("ETag")
+    at.cluster.ok("chown", "0", f"{TOP}/open/k")
+    at.cluster.ok("chmod", "600", f"{TOP}/open/k")
+    assert listed("VersionId") == ids and listed("ETag")[0] != etags[0]

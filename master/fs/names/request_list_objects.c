@@ -2,6 +2,7 @@
 #include "master/core/service/core.h"
 #include "master/fs/attributes/attributes.h"
 #include "master/objects/buckets/buckets.h"
+#include "master/objects/keys/keys.h"
 #include "object.pb-c.h"
 
 #define PAGE_ENTRIES_MAX \
@@ -25,6 +26,23 @@ static void parse(struct request *request)
                         GFS__FOLLOW__FOLLOW_NONE, NS_ACCESS_READ, REQUEST_READS);
 }
 
+/* A gateway must list the right version id even of a file that its user cannot read. */
+static Gfs__Xattr *substitute_xattr(const struct page *page, const struct inode *file,
+                                    ProtobufCBinaryData name)
+{
+    if (!key_requests_is_gateway(page->op) ||
+        !objects_text_is(name.data, name.len, OBJECT_RECORD_XATTR)) {
+        return NULL;
+    }
+    uint8_t record[NS_ID_RECORD_BYTES];
+    Gfs__Xattr *xattr = op_make_message(page->op, &gfs__xattr__descriptor);
+    if (xattr != NULL) {
+        xattr->value =
+            op_copy(page->op, record, ns_pack_id_record(page->request->ns, file, record));
+    }
+    return xattr;
+}
+
 static bool add_entry(void *arg, struct ns_bytes key, const struct inode *file)
 {
     struct page *page = arg;
@@ -37,7 +55,7 @@ static bool add_entry(void *arg, struct ns_bytes key, const struct inode *file)
     entry->attr = file != NULL ? op_make_attr(page->op, file) : NULL;
     if (file != NULL && msg->xattr.len > 0 &&
         service_fetch_xattr(page->op, page->request, file, msg->xattr, &entry->xattr) != GFS_OK) {
-        entry->xattr = NULL;
+        entry->xattr = substitute_xattr(page, file, msg->xattr);
     }
     page->bytes += key.len_bytes + (entry->xattr != NULL ? entry->xattr->value.len : 0);
     page->reply->entries[page->reply->n_entries++] = entry;

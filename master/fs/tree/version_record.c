@@ -1,4 +1,5 @@
 /* Reads and changes the attribute that holds the ETag and version of a file. See versions.h. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "master/fs/inodes/internal.h"
@@ -79,6 +80,18 @@ uint8_t *ns_identity_of_copy(const struct inode *file, uint64_t id, struct ns_by
     }
     gfs__s3_object_record__free_unpacked(former, NULL);
     return packed;
+}
+
+size_t ns_pack_id_record(const struct namespace *ns, const struct inode *file,
+                         uint8_t ret_record[NS_ID_RECORD_BYTES])
+{
+    Gfs__S3ObjectRecord record = GFS__S3_OBJECT_RECORD__INIT;
+    const struct object_file described = describe(file);
+    struct object_identity identity = object_identify(NULL, &described);
+    identity.id = ns_identify(ns, file).id;
+    object_record_fix(&record, &described, &identity);
+    assert(gfs__s3_object_record__get_packed_size(&record) <= NS_ID_RECORD_BYTES);
+    return gfs__s3_object_record__pack(&record, ret_record);
 }
 
 static enum gfs_err store(struct namespace *ns, struct inode *file,

@@ -16,6 +16,11 @@ bool ns_has_etag(const struct namespace *ns, const struct inode *file);
 /* Replaces the record of a saved file, which had this number, by one that gives any copy the same
  * identity. Returns its memory, to be freed; NULL: there is none. */
 uint8_t *ns_identity_of_copy(const struct inode *file, uint64_t id, struct ns_bytes *inout_record);
+/* Packs a record that tells the file's version id and nothing else: its ETag is the derived one. */
+#define NS_ID_RECORD_BYTES (OBJECT_ETAG_BYTES + 64)
+size_t ns_pack_id_record(const struct namespace *ns, const struct inode *file,
+                         uint8_t ret_record[NS_ID_RECORD_BYTES]);
+
 /* These fail as ns_setattr. See object_record_fix and object_record_outdate. */
 enum gfs_err ns_identity_fix(struct namespace *ns, struct inode *file,
                              const struct object_identity *identity, int64_t now_ms,
