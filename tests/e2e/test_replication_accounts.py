@@ -124,6 +124,28 @@ def test_an_unsent_key_goes_with_all_others_of_its_user(sides):
     assert keys(pair.sync().b) == {other}
 
 
+def test_a_secret_that_a_lost_primary_has_replaced_does_not_return(sides):
+    def import_key(side, secret):
+        side.ctl("s3", "key", "rm", "--access-key", "annsbackup")
+        side.ok("s3", "key", "add", "ann", "--uid", 2000, "--access-key", "annsbackup",
+                "--secret-key-file", "-", stdin=secret)
+
+    def created():
+        return [one["created"] for one in a.json("s3", "key", "ls")]  # changes with the secret
+
+    a, b = sides
+    import_key(a, b"the leaked secret")
+    pair = Pair(sides, "/buckets").start()
+    lose_primary(pair)
+    import_key(a, b"the second secret")
+    second = created()
+    fail_over(pair)
+    assert created() == second
+    import_key(b, b"the third secret")
+    pair.sync()
+    assert created() > second
+
+
 def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
     def put(side, name, *statements):
         side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))

@@ -55,8 +55,7 @@ static void add_inside(Gfs__AccessKeysReply *list, const Gfs__AccessKeysReply *f
     for (size_t i = 0; i < from->n_keys; i++) {
         Gfs__AccessKey key = *from->keys[i];
         key.directory = (char *)paths_inside(key.directory, dir);
-        key.created_ms = 0; /* these two differ in a copy */
-        key.imported = false;
+        key.imported = false; /* it differs in a copy */
         if (key.usable && key.directory != NULL) {
             MEMORY_APPEND(list->keys, list->n_keys, entry_clone(&key));
         }
@@ -341,6 +340,21 @@ static bool must_go(const struct run *run, const Gfs__AccessKey *own,
     return was_removed(removed, own->access_key) || has_lost_all(own->name, keys, had, removed);
 }
 
+static bool is_same(const Gfs__AccessKey *own, const Gfs__AccessKey *other)
+{
+    Gfs__AccessKey copy = *other;
+    copy.created_ms = own->created_ms;
+    return entry_equal(own, &copy);
+}
+
+/* A former primary may have changed a secret and been lost before it could send that. */
+static bool has_later_secret(const struct run *run, const Gfs__AccessKey *own,
+                             const Gfs__AccessKey *other)
+{
+    return run->round != NULL && run->round->was_switched && own->created_ms > other->created_ms &&
+           strcmp(own->secret_key, other->secret_key) != 0;
+}
+
 static bool add_keys(struct run *run, const Gfs__AccessKeysReply *keys,
                      const Gfs__AccessKeysReply *had, const Gfs__Accounts *removed)
 {
@@ -352,8 +366,13 @@ static bool add_keys(struct run *run, const Gfs__AccessKeysReply *keys,
     bool is_done = err == GFS_ERR_UNSUPPORTED || data_check(ctl, err);
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
         const Gfs__AccessKey *key = keys->keys[i], *old = find(had, key->access_key);
-        if (old != NULL && (recovery_keeps_target(run) || entry_equal(old, key))) {
+        if (old != NULL && (recovery_keeps_target(run) || is_same(old, key))) {
             run->keys++;
+        } else if (old != NULL && has_later_secret(run, old, key)) {
+            (void)ctl_fail(ctl,
+                           "warning: the S3 key %s is not copied: it got a new secret here; give "
+                           "it that one on the primary too",
+                           key->access_key);
         } else if (lacks_account(run, key)) {
             (void)ctl_fail(
                 ctl, "warning: the S3 key %s is not copied: its user %s is restricted, and %s",
