@@ -386,8 +386,8 @@ def test_daily_backups_keep_to_their_limits(add, new_disk):  # noqa: F811
     fail_once(node, "backup", "is free")
     assert numbers(folder) == [4]
     node.stop()
-    node.run("gfsctl leave --delete --state state")
-    assert not folder.exists()
+    said = node.run("mv c away; mkdir c; gfsctl leave --delete --state state 2>&1")
+    assert "/c has no chunkserver/" in said and "except" in said and not folder.exists()
 
 
 @pytest.mark.parametrize("encrypted", [["master", "chunkserver"], ["chunkserver"]])

@@ -218,9 +218,18 @@ static enum ctl_exit clear_directories(const struct plan *plan)
                  "note: this machine made the daily archive; schedule it again on another one");
     }
     const char *kept = ctl_has(ctl, CTL_OPTION_DELETE_DATA) ? NULL : name;
+    bool has_skipped = false;
     for (int i = SETTING_DISK; i < SETTING_COUNT; i++) {
-        if (plan_get(plan, i) != NULL && !plan->is_foreign[i - SETTING_DISK] &&
-            put_away(ctl, plan_get(plan, i), kept, of_disk) != CTL_OK) {
+        const char *disk = plan_get(plan, i);
+        bool is_foreign = plan->is_foreign[i - SETTING_DISK];
+        if (disk != NULL && (is_foreign || !local_files_exist(disk, "chunkserver"))) {
+            has_skipped = true;
+            ctl_fail(ctl, "warning: %s %s", disk,
+                     is_foreign ? "keeps the data of another machine"
+                                : "has no chunkserver/; if its disk is not mounted, the data is "
+                                  "still on that disk");
+        }
+        if (disk != NULL && !is_foreign && put_away(ctl, disk, kept, of_disk) != CTL_OK) {
             return CTL_FAILED;
         }
     }
@@ -237,7 +246,8 @@ static enum ctl_exit clear_directories(const struct plan *plan)
             "This machine has left its cluster. Its data is kept in %s, in %s and on each disk.\n",
             kept, plan->layout.home);
     } else {
-        puts("This machine has left its cluster, and its data is deleted.");
+        printf("This machine has left its cluster, and its data is deleted%s.\n",
+               has_skipped ? ", except as noted above" : "");
     }
     return CTL_OK;
 }
