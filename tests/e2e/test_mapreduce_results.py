@@ -13,6 +13,8 @@ import numpy
 import pytest
 
 from test_mapreduce import Job, JobError, Lines, fs, output, total_of_good  # noqa: F401
+from gfs.errors import GfsError
+from gfs.file import RawFile
 from gfs.mapreduce import parcel
 from gfs.mapreduce.digest import code_digest
 from gfs.mapreduce.tasks import Plan, partitioner
@@ -204,3 +206,22 @@ def test_every_stream_of_a_compressed_input_counts(fs, pack):
         fs.write(f"/{name}", pack(b"one\n") + rest)
         with pytest.raises(JobError, match=f"/{name}: damaged"):
             Job(identity).run(f"/{name}", f"/{name}.out", local=True)
+
+
+def test_map_output_that_is_lost_in_its_middle_is_made_again(fs, monkeypatch):
+    fs.write("/in", b"a\nb\n")
+    pread, failures = RawFile.pread, [GfsError.__new__(GfsError)]
+
+    def failing(file, size, offset):
+        if "/map-" in file.name and offset == 0 and failures:
+            raise failures.pop()
+        return pread(file, size, offset)
+
+    def mapped(path, line):
+        seen.append(line)
+        yield line, 1
+
+    seen = []
+    monkeypatch.setattr(RawFile, "pread", failing)
+    Job(mapped, total_of_good).run("/in", "/out", local=True)
+    assert lines(fs) == ["a\t1", "b\t1"] and len(seen) == 4

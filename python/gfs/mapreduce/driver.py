@@ -150,12 +150,14 @@ class Driver:
         began = time.monotonic()
         self._phase("map", self.maps)
         self.report.map_s = time.monotonic() - began
-        for _ in range(TRIES_MAX):
+        losses: Counter[int] = Counter()
+        while max(losses.values(), default=0) < TRIES_MAX:
             try:
                 self._phase("reduce", self.reduces)
                 break
             except RunsLost as lost:
                 self.say(f"what map tasks {lost.tasks} left is lost: they run again")
+                losses.update(lost.tasks)
                 for task in lost.tasks:
                     self.maps[task].done = False
                     with contextlib.suppress(FileNotFoundError):

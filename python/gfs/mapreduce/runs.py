@@ -21,7 +21,7 @@ from typing import Any, Iterable, Iterator
 from ..client import Client
 from ..errors import GfsError
 from ..file import RawFile
-from .inputs import InputError, ReadError
+from .inputs import InputError
 
 FRAME_PAIRS = 20_000
 SORT_BYTES = 128 << 20  # pickled pairs that are sorted in memory
@@ -81,12 +81,12 @@ def _frames_of(file: RawFile, partition: int) -> list[list[tuple[int, int]]]:
     return pickle.loads(file.pread(length, size - _LENGTH.size - length))[partition]
 
 
-def _read_run(file: RawFile, frames: list[tuple[int, int]]) -> Iterator[tuple[Any, Any]]:
+def _read_run(task: int, file: RawFile, frames: list[tuple[int, int]]) -> Iterator[tuple[Any, Any]]:
     for offset, length in frames:
         try:
             data = file.pread(length, offset)
         except GfsError as error:  # perhaps inside the reduce function, which is not to blame
-            raise ReadError(error.strerror) from error
+            raise RunsLost([task]) from error
         yield from pickle.loads(data)
 
 
@@ -96,12 +96,12 @@ def merged(client: Client, paths: list[str], partition: int) -> Iterator[tuple[A
     for task, path in enumerate(paths):
         try:
             file = client.open_raw(path)
-            runs += [(file, frames) for frames in _frames_of(file, partition)]
+            runs += [(task, file, frames) for frames in _frames_of(file, partition)]
         except GfsError:
             lost.append(task)
     if lost:
         raise RunsLost(lost)
-    size = sum(length for _, frames in runs for _, length in frames)
+    size = sum(length for *_, frames in runs for _, length in frames)
     if size <= SORT_BYTES:
         pairs = list(itertools.chain.from_iterable(_read_run(*run) for run in runs))
         pairs.sort(key=by_key)  # of runs that are sorted already: a merge

@@ -32,7 +32,7 @@ from ..values import Attr
 from .inputs import InputError, Part, ReadError, records
 from .job import Job, _counters
 from .parcel import Parcel
-from .runs import RunWriter, by_key, grouped, merged
+from .runs import RunsLost, RunWriter, by_key, grouped, merged
 
 SORT_PAIRS = 2_000_000  # of a map task: as many are sorted and written at once
 WRITE_PAIRS = 10_000  # of an output file, written at once
@@ -106,7 +106,8 @@ class _Twice(Exception):
     """Another one did this task."""
 
 
-_PASSED_ON = (BadRecord, InputError, ReadError, _Twice)  # not the fault of the record at hand
+# These are not the fault of the record at hand.
+_PASSED_ON = (BadRecord, InputError, ReadError, RunsLost, _Twice)
 
 
 # ---- the worker -------------------------------------------------------------------------------------
