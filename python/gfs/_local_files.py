@@ -38,7 +38,8 @@ def download(client: Client, source: RawFile, before: Attr, target: Any, callbac
         callback.relative_update(len(block))
     now, size = source.stat(), source.tell()
     is_same = size >= before.size_bytes and now.mtime_ms == before.mtime_ms
-    if source.has_writer() if is_same else now.size_bytes > before.size_bytes <= size:
+    is_doubtful = source.has_writer() or now.ctime_ms != before.ctime_ms
+    if is_doubtful if is_same else now.size_bytes > before.size_bytes <= size:
         with client.open_raw(source.name) as again:  # without what the first has cached
             present = 0
             for at in range(0, size, COPY_BYTES):

@@ -19,8 +19,21 @@ def current() -> BaseException | None:
     return sys.exc_info()[1]
 
 
+def _comes_from_signal(error: BaseException) -> bool:
+    """A signal handler gets the frame that it has interrupted as an argument."""
+    at = error.__traceback__
+    while at is not None and at.tb_next is not None:
+        for value in at.tb_next.tb_frame.f_locals.values():
+            if any(one is at.tb_frame for one in (value if type(value) is tuple else [value])):
+                return True
+        at = at.tb_next
+    return False
+
+
 def is_failure(error: BaseException | None) -> bool:
-    return error is not None and not (isinstance(error, SystemExit) and error.code in (None, 0))
+    if isinstance(error, SystemExit) and error.code in (None, 0):
+        return _comes_from_signal(error)
+    return error is not None
 
 
 def is_releasing() -> bool:

@@ -301,6 +301,19 @@ def test_a_file_is_stored_if_its_program_succeeds(cluster, fs, end, stored):
     assert (fs.cat_file("/f"), done.returncode == 0) == (stored, stored == b"new")
 
 
+@pytest.mark.parametrize("arguments", ["*_", "number, frame"])
+def test_a_signal_handler_that_exits_with_0_stores_no_partial_file(cluster, fs, arguments):
+    fs.pipe_file("/f", b"old")
+    program = f"""import signal, sys, gfs.fsspec
+signal.signal(signal.SIGTERM, lambda {arguments}: sys.exit(0))
+with gfs.fsspec.GFSFileSystem('{cluster.master.addr}').open('/f', 'wb') as file:
+    file.write(b'half')
+    signal.raise_signal(signal.SIGTERM)"""
+    subprocess.run([sys.executable, "-Bc", program], check=True,
+                   env={**os.environ, "PYTHONPATH": f"{ROOT}/python"})
+    assert fs.cat_file("/f") == b"old"
+
+
 def test_closing_a_generator_does_not_lose_its_file_silently(fs):
     def sink():
         with fs.open("/f", "w") as file:
