@@ -57,6 +57,20 @@ def test_a_layout_may_use_its_spare_copies_but_a_single_copy_stays_up(make_clust
     assert "ok-to-stop" in refusal and "whatif" not in refusal
 
 
+def test_a_draining_disk_stops_with_its_machine(make_cluster):
+    cluster = make_cluster(servers=0)
+    draining, other = (cluster.add_server("--host", host) for host in ("a", "b"))
+    cluster.wait_servers_up(2)
+    cluster.put_bytes(DATA, "/f", "--goal", "2")
+    cluster.ok("set", "repair_cluster_rate", "1K")
+    cluster.add_server("--host", "a")
+    cluster.wait_servers_up(3)
+    cluster.ok("drain", draining.addr)
+    cluster.ok("maintenance", "--for", "30m", "host:a")
+    assert not may_stop(cluster, other.addr)
+    assert "last replica" in cluster.fails("maintenance", "--for", "30m", other.addr).err
+
+
 def test_a_server_that_has_just_hung_does_not_count(make_cluster):
     cluster = make_cluster(servers=2, master_options=["--dead-missed", "1000"])
     cluster.put_bytes(b"x", "/f", "--goal", "2")

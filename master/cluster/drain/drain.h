@@ -23,7 +23,8 @@ static inline struct service_duty *service_duty_of(const struct op *op)
 
 /* ---- service_last.c ---- */
 /* True if a replica on this server counts as surviving the removal of the other server. */
-typedef bool service_last_keeps_fn(const struct registry_server *server);
+typedef bool service_last_keeps_fn(const struct registry *registry,
+                                   const struct registry_server *server);
 typedef void service_last_done_fn(struct op *take_op);
 /* Calls done if every chunk with a good replica on the op's servers has another one elsewhere, on a
  * server that `keeps` accepts. Otherwise answers UNSAFE and names the chunks. */

@@ -211,9 +211,10 @@ static bool any_in_service(const struct op *op)
     return false;
 }
 
-static bool keeps_during_maintenance(const struct registry_server *server)
+static bool keeps_during_maintenance(const struct registry *registry,
+                                     const struct registry_server *server)
 {
-    return server->up && !server->load.hangs && server->duty != REGISTRY_MAINTENANCE;
+    return server->up && !server->load.hangs && !duty_may_stop(registry, server);
 }
 
 static void start_maintenance(struct op *op, struct request *request)
@@ -341,7 +342,7 @@ static void do_forget(struct op *op)
 }
 
 /* A server that is down counts too: it may come back. */
-static bool keeps_without(const struct registry_server *server)
+static bool keeps_without(const struct registry *registry, const struct registry_server *server)
 {
     return !server->forgotten;
 }

@@ -41,7 +41,7 @@ static bool keeps_replica(const struct service_last *last, const struct chunk *c
         }
         if (registry_is_selected(&service_duty_of(last->op)->servers, server)) {
             *inout_affected = true;
-        } else if (last->keeps(server)) {
+        } else if (last->keeps(service_registry(service), server)) {
             return true;
         }
     }

@@ -60,7 +60,7 @@ static enum gfs_err mark_down(struct whatif *whatif, const Gfs__WhatifRequest *m
         const struct registry_server *server = registry->servers[i];
         whatif->writable_now += registry_takes_chunks(server);
         whatif->away[i] =
-            !whatif->down[i] && (server->duty == REGISTRY_MAINTENANCE || server->load.hangs);
+            !whatif->down[i] && (duty_may_stop(registry, server) || server->load.hangs);
         whatif->down[i] |= whatif->away[i];
     }
     return GFS_OK;

@@ -71,6 +71,22 @@ bool duty_tick(struct registry_server *server, uint64_t now_ms)
     return true;
 }
 
+bool duty_may_stop(const struct registry *registry, const struct registry_server *server)
+{
+    bool may_stop = server->duty == REGISTRY_MAINTENANCE;
+    for (size_t i = 0; server->duty == REGISTRY_DRAINING && i < registry->count; i++) {
+        const struct registry_server *other = registry->servers[i];
+        if (other->machine_id != server->machine_id || other->forgotten) {
+            continue;
+        }
+        if (other->duty == REGISTRY_IN_SERVICE) {
+            return false;
+        }
+        may_stop |= other->duty == REGISTRY_MAINTENANCE;
+    }
+    return may_stop;
+}
+
 const char *duty_text(enum registry_duty duty)
 {
     switch (duty) {

@@ -32,6 +32,9 @@ enum gfs_err duty_forget(const struct registry_server *server, const char **ret_
 /* True: the time of its maintenance is over, it is in service again. */
 bool duty_tick(struct registry_server *server, uint64_t now_ms);
 
+/* Whether it is in maintenance, or is draining on a machine whose other servers all are. */
+bool duty_may_stop(const struct registry *registry, const struct registry_server *server);
+
 const char *duty_text(enum registry_duty duty);
 
 #endif
