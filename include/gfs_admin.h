@@ -559,6 +559,12 @@ GFS_API enum gfs_err gfs_compare_chunk(struct gfs *fs, uint64_t handle,
                                        struct gfs_comparison *ret_comparison,
                                        size_t comparison_size) GFS_MUST_CHECK;
 
+/* For a chunk without a good replica: reads a range within one block from every corrupt replica,
+ * and gives the bytes that most of them have. *ret_copies: how many; with 0, the bytes are zeros.
+ * One copy has a valid CRC, but may be outdated. */
+GFS_API enum gfs_err gfs_salvage(struct gfs_file *file, uint64_t offset, void *buf,
+                                 size_t len_bytes, uint32_t *ret_copies) GFS_MUST_CHECK;
+
 /* ---- where time goes ---- */
 /* A request, and who served it. */
 struct gfs_span {

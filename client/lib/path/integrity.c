@@ -7,6 +7,7 @@
 
 #include "chunk.pb-c.h"
 #include "client/lib/admin/admin.h"
+#include "client/lib/file/file.h"
 #include "client/lib/session/session.h"
 #include "common/auth/auth.h"
 #include "common/base/base.h"
@@ -26,6 +27,8 @@ _Static_assert(GFS_FINGERPRINT_BYTES == AUTH_DIGEST_BYTES, "a fingerprint is a S
 struct server_wait {
     call_take_fn *take; /* NULL: nothing is wanted */
     void *arg;
+    void *data; /* gets the payload, which must have data_bytes; NULL: none is wanted */
+    size_t data_bytes;
     sem_t answered;
     enum gfs_err err;
     char detail[RPC_DETAIL_MAX_BYTES];
@@ -36,6 +39,13 @@ static void server_done(void *arg, const struct rpc_answer *answer)
     struct server_wait *wait = arg;
     bool takes = answer->err == GFS_OK && wait->take != NULL;
     wait->err = takes ? wait->take(wait->arg, answer->msg) : answer->err;
+    if (wait->err == GFS_OK && wait->data != NULL) {
+        if (answer->payload != NULL && answer->payload->len_bytes == wait->data_bytes) {
+            memcpy(wait->data, answer->payload->data, wait->data_bytes);
+        } else {
+            wait->err = GFS_ERR_PROTO;
+        }
+    }
     snprintf(wait->detail, sizeof(wait->detail), "%s", answer->detail);
     sem_post(&wait->answered);
 }
@@ -479,4 +489,84 @@ enum gfs_err gfs_scrub_server(struct gfs *fs, const char *server, bool start,
                            wait.detail[0] != '\0' ? ": " : "", wait.detail);
     *ret_scrub = scrub;
     return GFS_OK;
+}
+
+/* ---- salvage ---- */
+
+static enum gfs_err salvage_take(void *arg, const ProtobufCMessage *msg)
+{
+    const Gfs__ReadReply *reply = (const Gfs__ReadReply *)msg;
+    *(uint32_t *)arg = reply->n_crcs == 1 ? reply->crcs[0] : 0;
+    return reply->n_crcs == 1 ? GFS_OK : GFS_ERR_PROTO;
+}
+
+static enum gfs_err salvage_replica(struct gfs *fs, const struct location *location, uint32_t index,
+                                    const struct read_piece *piece, uint8_t *ret_bytes)
+{
+    const struct location_replica *replica = &location->replicas[index];
+    uint32_t crc = 0;
+    struct server_wait wait = {.take = salvage_take,
+                               .arg = &crc,
+                               .data = ret_bytes,
+                               .data_bytes = piece->length_bytes};
+    Gfs__ReadRequest msg = GFS__READ_REQUEST__INIT;
+    msg.handle = location->handle;
+    msg.version = location->version;
+    msg.offset = piece->chunk_offset;
+    msg.length = piece->length_bytes;
+    msg.salvage = msg.unsettled = true;
+    msg.token = attr_give_token(&replica->pass.token);
+    enum gfs_err err =
+        call_server(fs, replica->addr, replica->pass.host, GFS_MSG_READ, &msg.base, &wait);
+    return err == GFS_OK && crc32c(0, ret_bytes, piece->length_bytes) != crc ? GFS_ERR_CORRUPT
+                                                                             : err;
+}
+
+static enum gfs_err salvage_piece(const struct gfs_file *file, const struct location *location,
+                                  const struct read_piece *piece, void *buf, uint32_t *inout_copies)
+{
+    size_t len = piece->length_bytes, count = 0;
+    uint8_t *copies = malloc(len * (location->replica_count + 1));
+    enum gfs_err err = copies != NULL ? GFS_OK : GFS_ERR_NO_MEMORY;
+    for (uint32_t i = 0; err == GFS_OK && i < location->replica_count; i++) {
+        uint8_t *copy = copies + count * len;
+        err = salvage_replica(file->fs, location, i, piece, copy);
+        count += err == GFS_OK;
+        uint32_t equal = 0;
+        for (size_t j = 0; err == GFS_OK && j < count; j++) {
+            equal += memcmp(copies + j * len, copy, len) == 0;
+        }
+        if (equal > *inout_copies) {
+            *inout_copies = equal;
+            memcpy(buf, copy, len);
+        }
+        /* After any other failure, this replica may still have the bytes. */
+        err = err == GFS_ERR_CORRUPT || err == GFS_ERR_SHORT || err == GFS_ERR_STALE_VERSION
+                  ? GFS_OK
+                  : err;
+    }
+    free(copies);
+    return err == GFS_OK ? GFS_OK
+                         : failure_set(err, "salvage %s: %s", file->path, gfs_err_text(err));
+}
+
+enum gfs_err gfs_salvage(struct gfs_file *file, uint64_t offset, void *buf, size_t len_bytes,
+                         uint32_t *ret_copies)
+{
+    struct reader *reader = &file->cache->reader;
+    if (len_bytes == 0 || len_bytes > GFS_BLOCK_SIZE_BYTES - offset % GFS_BLOCK_SIZE_BYTES) {
+        return failure_set(GFS_ERR_INVAL, "salvage %s: not a range within one block", file->path);
+    }
+    const struct read_piece piece =
+        read_plan_cut(offset, offset + len_bytes, reader->chunk_size_bytes, GFS_BLOCK_SIZE_BYTES);
+    struct location *location = NULL;
+    memset(buf, 0, len_bytes);
+    *ret_copies = 0;
+    enum gfs_err err = reader_locate(reader, &piece, &location);
+    /* The replicas of a coded chunk have only the blocks that were overwritten. */
+    if (err == GFS_OK && location != NULL && location->parts[0] == NULL) {
+        err = salvage_piece(file, location, &piece, buf, ret_copies);
+    }
+    location_unref(location);
+    return err;
 }

@@ -120,6 +120,7 @@ const char *shortage_name(enum shortage shortage)
         [SHORTAGE_PARTS] = "too_few_servers",
         [SHORTAGE_SPREAD] = "too_few_servers",
         [SHORTAGE_REBUILD] = "too_few_servers",
+        [SHORTAGE_SOURCE] = "no_good_replica",
     };
     return NAMES[shortage];
 }
@@ -163,6 +164,11 @@ void shortage_describe(enum shortage shortage, const struct registry *registry,
     case SHORTAGE_REBUILD:
         snprintf(ret_text, SHORTAGE_TEXT_BYTES,
                  "other parts are missing, and must return or be rebuilt first; see gfsctl repair");
+        break;
+    case SHORTAGE_SOURCE:
+        snprintf(ret_text, SHORTAGE_TEXT_BYTES,
+                 "no good replica is left; find the files with gfsctl fsck, copy them with gfsctl "
+                 "salvage, and remove them with gfsctl rm --now");
         break;
     case SHORTAGE_SPACE:
         snprintf(ret_text, SHORTAGE_TEXT_BYTES,

@@ -201,18 +201,23 @@ static void count_chunk(struct service *service, const struct repair_view *view,
     if (chunk_released(chunk) || chunk->length_bytes == 0) {
         return;
     }
+    /* Without a good replica, the corrupt ones have the last copies of their intact blocks. */
+    bool is_damaged =
+        !chunk_is_part(chunk) && chunk_count_locations(view->map, chunk, CHUNK_LOCATION_OK) == 0;
+    enum chunk_location_state needed = is_damaged ? CHUNK_LOCATION_CORRUPT : CHUNK_LOCATION_OK;
     bool judged = false, blocked = false;
     for (uint32_t i = 0; i < chunk->location_count; i++) {
         struct chunk_location location = chunk_location(view->map, chunk, i);
         struct registry_server *server = registry_get(service_registry(service), location.server);
-        if (server->duty != REGISTRY_DRAINING || location.state != CHUNK_LOCATION_OK) {
+        if (server->duty != REGISTRY_DRAINING || location.state != needed) {
             continue;
         }
         /* A server that is down cannot delete the replica, and may never return. */
         if (!server->up && is_complete_elsewhere(view, chunk)) {
             continue;
         }
-        blocked = judged ? blocked : is_blocked(service, view, chunk);
+        module_drain(service)->shortages.chunks[SHORTAGE_SOURCE] += is_damaged && !judged;
+        blocked = judged ? blocked : is_damaged || is_blocked(service, view, chunk);
         judged = true;
         server->counting.chunks++;
         server->counting.bytes += chunk->length_bytes;
@@ -270,7 +275,8 @@ static void begin_count(struct service *service)
         struct registry_server *server = service_registry(service)->servers[i];
         server->drain_counting = server->duty == REGISTRY_DRAINING;
         module_drain(service)->counting = module_drain(service)->counting || server->drain_counting;
-        has_replicas |= server->drain_counting && chunkmap_usage(map, server->slot).replicas > 0;
+        has_replicas |= server->drain_counting && (chunkmap_usage(map, server->slot).replicas > 0 ||
+                                                   server->load.chunk_count > 0);
         memset(&server->counting, 0, sizeof(server->counting));
     }
     /* A server that is drained and not yet forgotten costs no walk. */

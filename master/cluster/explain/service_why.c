@@ -157,6 +157,10 @@ static void chunk_verdict(struct why *why, const struct chunk *chunk,
         parts_verdict(why, health);
     } else if (chunk->length_bytes == 0) {
         why_verdict(why, "empty: no data was committed to it");
+    } else if (found & 1U << GFS__CHECK_FOUND__FOUND_LOST &&
+               found & 1U << GFS__CHECK_FOUND__FOUND_CORRUPT) {
+        why_verdict(why, "lost unless a good replica returns: gfsctl salvage copies what is intact "
+                         "in the corrupt ones");
     } else if (found & 1u << GFS__CHECK_FOUND__FOUND_LOST) {
         why_verdict(why, "lost until its servers return: no server that is up has a good replica");
     } else if (found & 1U << GFS__CHECK_FOUND__FOUND_DIFFERENT) {

@@ -13,8 +13,9 @@ enum shortage {
     SHORTAGE_PARTS,      /* too few for the parts of a coded chunk */
     SHORTAGE_SPREAD,     /* a drain: those that are available would crowd the chunk */
     SHORTAGE_REBUILD,    /* a drain: another part of the chunk is missing */
+    SHORTAGE_SOURCE,     /* a drain: only corrupt replicas are left */
 };
-#define SHORTAGE_KINDS 7u
+#define SHORTAGE_KINDS 8u
 
 #define SHORTAGE_CLAIMS_MAX 24u
 
