@@ -505,6 +505,17 @@ def test_an_event_has_the_metadata_of_its_own_upload(site, hook):
             {"X-Amz-Meta-N": number} for number in "012"]
 
 
+def test_a_listener_gets_no_digest_of_a_file_that_it_cannot_read(site, hook):
+    hook.subscribe({})
+    hook.put("k")
+    site.ok("chown", "boss", f"{hook.top}/k")
+    site.ok("chmod", "600", f"{hook.top}/k")
+    with listening(site.gateway, site.owner_key, hook.bucket) as lines:
+        site.ok("mv", f"{hook.top}/k", f"{hook.top}/moved")
+        line = next(one for one in lines if b'"moved"' in one)
+    assert json.loads(line)["Records"][0]["s3"]["object"]["eTag"] == ""
+
+
 @pytest.mark.parametrize("closed", ["d/k", "d"])
 def test_an_event_has_no_metadata_that_its_reader_could_not_read(site, hook, closed):
     """Not even once a readable object has taken the key."""

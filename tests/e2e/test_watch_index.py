@@ -230,6 +230,23 @@ def test_a_key_may_look_like_the_stored_name_of_another(site, bucket, prefix):
     bucket.check()
 
 
+@pytest.mark.parametrize("way", ["delete", "rollback"])
+def test_objects_appear_when_the_directory_that_hid_them_goes(site, bucket, way):
+    latest = f"{bucket.top}/latest"
+    bucket.put("latest/b")
+    site.ok("snapshots", "create", bucket.top, "before")
+    site.ok("mv", latest, f"{bucket.top}/v1")
+    site.ok("ln", "-s", "v1", latest)
+    bucket.put("latest/b" if way == "rollback" else "latest/a", b"escaped")
+    if way == "rollback":
+        site.ok("snapshots", "rollback", bucket.top, "before")
+    else:
+        site.ok("rm", latest)
+        site.ok("mv", f"{bucket.top}/v1", latest)
+        bucket.s3.delete_object(Bucket=bucket.name, Key="latest/a")
+    bucket.check()
+
+
 @pytest.mark.parametrize("change", ["group join GROUP USER", "group leave OLD USER",
                                     "ln -s @/other @/new; mv @/new @/link"])
 def test_a_running_watch_hears_that_its_view_has_changed(site, tree, change):

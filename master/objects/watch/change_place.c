@@ -12,6 +12,7 @@
 #define MAY_LIST   5U
 #define ALL_LIST   0555U
 #define ESCAPE     ".s3f-"
+#define ESCAPE_DIR ".s3d-"
 
 static bool is_bucket(const struct namespace *ns, const struct inode *dir)
 {
@@ -130,6 +131,20 @@ bool change_is_hidden(const struct namespace *ns, const char *path)
 bool change_is_escaped(const char *path)
 {
     return strncmp(strrchr(path, '/') + 1, ESCAPE, strlen(ESCAPE)) == 0;
+}
+
+const struct inode *change_find_hidden(const struct namespace *ns, const char *path,
+                                       char ret_path[GFS_PATH_MAX_BYTES + 1])
+{
+    const char *name = strrchr(path, '/') + 1;
+    if (strncmp(name, ESCAPE_DIR, strlen(ESCAPE_DIR)) != 0 || name[strlen(ESCAPE_DIR)] == '\0') {
+        return NULL;
+    }
+    struct inode *dir = NULL;
+    int len = snprintf(ret_path, GFS_PATH_MAX_BYTES + 1, "%.*s%s", (int)(name - path), path,
+                       name + strlen(ESCAPE_DIR));
+    return ns_lookup(ns, ret_path, (size_t)len, &dir) == GFS_OK && ns_is_populated(dir) ? dir
+                                                                                        : NULL;
 }
 
 const struct inode *change_find_twin(const struct namespace *ns, const char *path,
@@ -437,7 +452,9 @@ bool change_show(const struct change_reader *reader, Gfs__ChangeEvent *inout_eve
     hide_if_closed(reader, event);
     const struct inode *file = event->etag[0] != '\0' ? inode_find(reader->ns, event->inode) : NULL;
     bool can_read = file != NULL && ns_may(reader->ns, reader->user, file, MAY_READ);
-    if (!reader->sees_all_etags && !(can_read && is_still_shown(reader, event, file))) {
+    bool shows_etag = reader->sees_past_etags ? file == NULL || can_read
+                                              : can_read && is_still_shown(reader, event, file);
+    if (!shows_etag) {
         event->etag = (char *)"";
     }
     if (!change_could_read(event, reader->user) || (file != NULL && !can_read)) {

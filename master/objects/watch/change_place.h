@@ -36,8 +36,8 @@ struct change_reader {
     const struct ns_user *user;
     const struct inode *top; /* the directory that it watches */
     char *path;
-    bool sees_all_etags; /* as in a listing of S3 */
-    size_t path_bytes;   /* 0 for the root */
+    bool sees_past_etags; /* of contents that have changed or gone since, as S3 clients expect */
+    size_t path_bytes;    /* 0 for the root */
 };
 
 /* Whether the entry is reachable, has the policy, and is not a part of a bucket's own storage. */
@@ -64,6 +64,9 @@ bool change_has_watched_name(const struct namespace *ns, const struct inode *ino
 bool change_is_hidden(const struct namespace *ns, const char *path);
 /* Whether the last name of the path is the escaped one of a key. */
 bool change_is_escaped(const char *path);
+/* The directory with entries that a directory at this path hides from keys; NULL: there is none. */
+const struct inode *change_find_hidden(const struct namespace *ns, const char *path,
+                                       char ret_path[GFS_PATH_MAX_BYTES + 1]);
 /* The regular file beside that path with the other name of the same key; NULL: there is none. */
 const struct inode *change_find_twin(const struct namespace *ns, const char *path,
                                      char ret_path[GFS_PATH_MAX_BYTES + 1]);

@@ -328,6 +328,17 @@ static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct chang
         event.is_side_effect = false;
         emit_filled(flush, event, actor, true);
     }
+    const struct inode *uncovered = event.format == NS_FORMAT_DIR && is_departure(&event)
+                                        ? change_find_hidden(flush->recorder->ns, event.path, path)
+                                        : NULL;
+    if (uncovered != NULL) {
+        event.path = path;
+        event.kind = KIND(CREATED);
+        event.inode = uncovered->id;
+        event.is_incomplete = true;
+        event.is_side_effect = false;
+        emit_filled(flush, event, actor, false);
+    }
 }
 
 static void emit_for_names(const struct flush *flush, const struct inode *inode,

@@ -30,8 +30,8 @@ static enum gfs_err begin_reading(struct op *op, const struct request *request,
     *ret_reader = (struct change_reader){.ns = request->ns,
                                          .user = &request->user,
                                          .top = at->inode,
-                                         .sees_all_etags = ns_is_privileged(&request->user) ||
-                                                           key_requests_is_gateway(op),
+                                         .sees_past_etags = ns_is_privileged(&request->user) ||
+                                                            key_requests_is_gateway(op),
                                          .path = op_copy_text(op, path),
                                          .path_bytes = len_bytes > 1 ? len_bytes : 0};
     return op->err;
