@@ -146,6 +146,30 @@ def test_a_secret_that_a_lost_primary_has_replaced_does_not_return(sides):
     assert created() > second
 
 
+def test_the_admin_key_of_a_directory_does_not_become_one_of_the_root(sides):
+    a, b = sides
+    plain = add_key(a, "ann", "--uid", 2000)
+    add_key(a, "lead", "--uid", 2001, "--admin")
+    a.ok("mkdir", "-p", "/buckets")
+    a.ok("replication", "start", "/buckets", "-", stdin=b.ok("replication", "token", "/").out)
+    wait_until(lambda: "would also manage all accounts" in b.service_log(), "the keys were offered")
+    wait_until(lambda: keys(b), "the other key arrives")
+    assert keys(b) == {plain}
+
+
+def test_a_forced_stop_keeps_the_files_that_a_round_was_moving(sides):
+    pair = Pair(sides)
+    pair.a.put_bytes(b"precious", pair / "archive")
+    pair.start().b.kill_services()
+    pair.b.ok("set", "replication_bytes_per_s", "1K")
+    pair.a.ok("mv", pair / "archive", pair / "z")
+    pair.a.put_bytes(b"m" * 2000000, pair / "m")
+    pair.b.serve()
+    wait_until(lambda: not pair.b.exists(pair / "archive"), "the round has begun")
+    assert "/.gfs-partial-" in pair.b.ctl("replication", "stop", "--force", pair.top).err
+    assert 8 in [one["size"] for one in pair.b.json("find", "--type", "f", "/")]
+
+
 def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
     def put(side, name, *statements):
         side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))

@@ -410,6 +410,18 @@ def test_a_forced_promotion_tells_a_receiver_to_list_again(is_planned):
         pair.end()
 
 
+def test_a_promotion_while_the_primary_is_silent_tells_a_receiver_to_list_again():
+    with two_sides(kind=Company) as sides, Receiver() as receiver:
+        for side in sides:
+            side.open_buckets()
+        pair = Pair(sides, "/buckets")
+        bucket = Bucket(pair.a, receiver)
+        pair.b.ok("webhook", "add", bucket.name, receiver.url)
+        pair.start("--force").a.masters[0].kill()
+        pair.b.ok("--timeout", 2, "replication", "promote", pair.top)
+        wait_until(lambda: is_told(receiver), "the receiver is told")
+
+
 def test_a_switch_announces_a_file_that_is_still_open():
     with two_sides(kind=Company) as sides, Receiver() as receiver:
         for side in sides:

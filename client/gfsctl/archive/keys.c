@@ -297,6 +297,18 @@ static bool lacks_account(const struct run *run, const Gfs__AccessKey *key)
            (!accounts_cover(run, key->name) || !has_credentials(&run->target, false));
 }
 
+static bool is_former_primary(const struct run *run)
+{
+    return run->round != NULL && run->round->was_switched;
+}
+
+/* An administrator's key for / also manages all accounts. */
+static bool would_widen(const struct run *run, const Gfs__AccessKey *key)
+{
+    return key->admin && *key->directory == '\0' && run->source.store == NULL &&
+           strcmp(run->source.path, "/") != 0 && strcmp(run->target.path, "/") == 0;
+}
+
 static bool was_removed(const Gfs__Accounts *removed, const char *id)
 {
     for (size_t i = 0; removed != NULL && i < removed->n_accounts; i++) {
@@ -329,9 +341,10 @@ static bool must_go(const struct run *run, const Gfs__AccessKey *own,
                     const Gfs__Accounts *removed)
 {
     const Gfs__AccessKey *wanted = find(keys, own->access_key);
-    bool was_switched = run->round != NULL && run->round->was_switched;
+    bool was_switched = is_former_primary(run);
     if (wanted != NULL) {
-        return lacks_account(run, wanted) && !(was_switched && own->is_restricted);
+        return (lacks_account(run, wanted) && !(was_switched && own->is_restricted)) ||
+               (!was_switched && would_widen(run, wanted));
     }
     const Gfs__Accounts *teams = was_switched ? run->accounts->teams : NULL;
     if (teams == NULL || !teams->has_removed_keys) {
@@ -351,7 +364,7 @@ static bool is_same(const Gfs__AccessKey *own, const Gfs__AccessKey *other)
 static bool has_later_secret(const struct run *run, const Gfs__AccessKey *own,
                              const Gfs__AccessKey *other)
 {
-    return run->round != NULL && run->round->was_switched && own->created_ms > other->created_ms &&
+    return is_former_primary(run) && own->created_ms > other->created_ms &&
            strcmp(own->secret_key, other->secret_key) != 0;
 }
 
@@ -372,6 +385,12 @@ static bool add_keys(struct run *run, const Gfs__AccessKeysReply *keys,
             (void)ctl_fail(ctl,
                            "warning: the S3 key %s is not copied: it got a new secret here; give "
                            "it that one on the primary too",
+                           key->access_key);
+        } else if (would_widen(run, key) &&
+                   !(old != NULL && old->admin && is_former_primary(run))) {
+            (void)ctl_fail(ctl,
+                           "warning: the S3 key %s is not copied: for /, it would also manage all "
+                           "accounts",
                            key->access_key);
         } else if (lacks_account(run, key)) {
             (void)ctl_fail(

@@ -351,11 +351,13 @@ static bool ask_other_side(struct worker *worker, bool *ret_has_all)
     return false;
 }
 
-static enum ctl_exit make_primary(const struct ctl *ctl, const char *dir, struct worker *worker)
+static enum ctl_exit make_primary(const struct ctl *ctl, const char *dir, struct worker *worker,
+                                  bool has_all)
 {
     Gfs__ReplicationChangeRequest msg = request(GFS__PAIR_ACTION__PAIR_PROMOTE, worker->pair);
     msg.writer = worker->writer;
     msg.is_unforced = !is_forced(ctl);
+    msg.is_forced = !has_all && worker->info->state->own == 0;
     worker_warn_of_failures(worker);
     return worker_roll_back(worker) ? ctl_report(ctl, change(ctl, dir, msg)) : CTL_FAILED;
 }
@@ -371,7 +373,7 @@ enum ctl_exit roles_promote(const struct ctl *ctl, const char *dir, const Gfs__P
     }
     bool has_all = false;
     bool may_promote = is_forced(ctl) || !pair->is_joined || ask_other_side(worker, &has_all);
-    enum ctl_exit result = may_promote ? make_primary(ctl, dir, worker) : CTL_FAILED;
+    enum ctl_exit result = may_promote ? make_primary(ctl, dir, worker, has_all) : CTL_FAILED;
     const Gfs__PairState *state = worker->info->state;
     char *text =
         ctl_format("is now the primary, with the changes up to %s", OUT_TIME(state->synced_ms));
@@ -448,23 +450,27 @@ enum ctl_exit roles_stop(const struct ctl *ctl, const char *dir, const Gfs__Pair
 {
     enum ctl_exit result = CTL_OK;
     int64_t synced_ms = pair->state->synced_ms;
+    bool is_in_round = false;
     if (!pair->state->is_primary && pair->state->is_complete && !is_forced(ctl)) {
         struct worker *worker = worker_take_over(ctl, pair->state->id);
         if (worker == NULL) {
             return CTL_FAILED;
         }
-        result = fetch_last_changes(worker) ? make_primary(ctl, dir, worker) : CTL_FAILED;
+        result = fetch_last_changes(worker) ? make_primary(ctl, dir, worker, true) : CTL_FAILED;
         synced_ms = worker->info->state->synced_ms;
         worker_free(worker);
     } else if (pair->state->applying != 0) {
-        (void)ctl_fail(ctl, "warning: %s is an incomplete copy", dir);
+        is_in_round = pair->state->is_complete;
+        (void)ctl_fail(ctl, "warning: %s is an incomplete copy%s", dir,
+                       is_in_round ? "; files that the round was moving stay in /.gfs-partial-*"
+                                   : "");
     }
     result = result == CTL_OK ? unpair(ctl, dir, pair->state->id) : result;
-    if (result == CTL_OK && !pair->state->is_primary) {
+    if (result == CTL_OK && !pair->state->is_primary && !is_in_round) {
         archive_remove_partial_files(ctl, dir);
     }
     if (result == CTL_OK && !pair->state->is_primary && pair->state->is_complete &&
-        pair->state->own == 0) {
+        pair->state->own == 0 && !is_in_round) {
         (void)ctl_fail(ctl, "note: %s has the primary's changes up to %s", dir,
                        OUT_TIME(synced_ms));
     }

@@ -211,7 +211,7 @@ static enum gfs_err answer_change(struct op *op, const struct pair_draft *draft)
     }
     if (msg->action == GFS__PAIR_ACTION__PAIR_PROMOTE ||
         (draft->is_removed && !draft->state.is_primary)) {
-        bool may_lack = draft->is_removed || draft->state.was_forced;
+        bool may_lack = draft->is_removed || draft->state.was_forced || msg->is_forced;
         service_watch_take_over(op->service, draft->state.peer_event,
                                 may_lack ? service_pairs_path(op, draft->dir) : NULL);
     }
