@@ -113,7 +113,7 @@ static enum ctl_exit copy_file(struct salvage *salvage, const struct gfs_attr *a
 static enum ctl_exit salvage_run(struct ctl *ctl)
 {
     struct salvage *salvage = ctl_alloc(sizeof *salvage);
-    struct gfs_attr attr;
+    struct gfs_attr attr = {0};
     *salvage = (struct salvage){.ctl = ctl};
     enum gfs_err err = gfs_open(ctl->fs, ctl->args[0], GFS_OPEN_READ, NULL, &salvage->file);
     enum ctl_exit result = ctl_report(ctl, err == GFS_OK ? gfs_fstat(salvage->file, &attr) : err);

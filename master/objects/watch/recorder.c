@@ -321,23 +321,17 @@ static void emit(const struct flush *flush, Gfs__ChangeEvent event, struct chang
                                    : NULL;
     event.is_side_effect |= twin != NULL;
     emit_filled(flush, event, actor, has_version);
-    if (twin != NULL && !is_escaped) {
-        event.path = path;
-        event.kind = KIND(MODIFIED);
-        event.inode = twin->id;
-        event.is_side_effect = false;
-        emit_filled(flush, event, actor, true);
+    const struct inode *uncovered = is_escaped ? NULL : twin;
+    if (event.format == NS_FORMAT_DIR && is_departure(&event)) {
+        uncovered = change_find_hidden(flush->recorder->ns, event.path, path);
     }
-    const struct inode *uncovered = event.format == NS_FORMAT_DIR && is_departure(&event)
-                                        ? change_find_hidden(flush->recorder->ns, event.path, path)
-                                        : NULL;
     if (uncovered != NULL) {
         event.path = path;
-        event.kind = KIND(CREATED);
+        event.kind = uncovered->is_dir ? KIND(CREATED) : KIND(MODIFIED);
         event.inode = uncovered->id;
-        event.is_incomplete = true;
+        event.is_incomplete |= uncovered->is_dir;
         event.is_side_effect = false;
-        emit_filled(flush, event, actor, false);
+        emit_filled(flush, event, actor, true);
     }
 }
 
