@@ -68,7 +68,7 @@ def expand(fs: Any, paths: Any, recursive: bool = False, maxdepth: int | None = 
         for match, info in matches.items() if recursive and depth != 0 else ():
             if info.get("type", "directory") == "directory":
                 found.update(fs.find(match, maxdepth=depth, withdirs=True, detail=True))
-    if not found:
+    if not found and paths != []:
         raise FileNotFoundError(errno.ENOENT, "nothing is there or matches", str(paths))
     return dict(sorted(found.items()))
 

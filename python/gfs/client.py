@@ -81,8 +81,9 @@ class Client(Admin, Inodes):
         check_options(options)
         self.master = master or default_master(options.get("credential"))
         self.options = options
-        given = _COptions(**{name: without_nul(value.encode() if isinstance(value, str) else value, name)
-                             for name, value in options.items()})
+        given = _COptions(**{
+            name: without_nul(os.fsencode(one) if isinstance(one, (str, os.PathLike)) else one, name)
+            for name, one in options.items()})
         address = self.master.encode()
 
         def work() -> Handle:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import errno
 import io
 import itertools
 import threading
@@ -42,6 +43,10 @@ def mode_flags(mode: str) -> OpenFlags:
         raise ValueError(f"invalid mode: {mode!r}")
     flags = _MODES[letters[0]]
     return flags | OpenFlags.READ | OpenFlags.WRITE if "+" in mode else flags
+
+
+class _SeekError(OSError, ValueError):
+    """Files raise the first, and BytesIO the second."""
 
 
 class _CRecord(Structure):
@@ -130,7 +135,7 @@ class RawFile(io.RawIOBase):
         if begin is None:
             begin = self.stat().size_bytes
         if begin + offset < 0:
-            raise ValueError(f"negative position {begin + offset}")
+            raise _SeekError(errno.EINVAL, f"negative position {begin + offset}")
         self._handle.check_process()
         with self._lock:
             self._position = in_range(begin + offset, c_uint64, "position")
@@ -406,6 +411,10 @@ class Buffered(io.BufferedIOBase):
     @property
     def name(self) -> str:
         return self.raw.name
+
+    @property
+    def mode(self) -> str:
+        return "wb" if not self.raw.readable() else "rb+" if self.raw.writable() else "rb"
 
     @property
     def closed(self) -> bool:

@@ -8,6 +8,7 @@ import pathlib
 import pickle
 import subprocess
 import sys
+import zipfile
 
 import fsspec
 import pytest
@@ -403,3 +404,15 @@ def test_a_walk_skips_a_directory_that_goes_meanwhile(fs):
     next(walk)
     fs.rmdir("/d/gone")
     assert list(walk) == []
+
+
+@pytest.mark.filterwarnings("ignore:GzipFile was opened for writing")
+def test_the_standard_library_can_use_its_files(fs):
+    for opener in fs.open, fs.client.open:
+        with opener("/f", "wb") as file, gzip.GzipFile(fileobj=file) as packed:
+            packed.write(b"x")
+        assert gzip.decompress(fs.cat_file("/f")) == b"x"
+    fs.pipe_file("/short", b"abc")
+    with fs.client.open("/short", "rb") as file:
+        assert not zipfile.is_zipfile(file)
+    fs.rm([])
