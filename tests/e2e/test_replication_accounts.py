@@ -170,6 +170,23 @@ def test_a_forced_stop_keeps_the_files_that_a_round_was_moving(sides):
     assert 8 in [one["size"] for one in pair.b.json("find", "--type", "f", "/")]
 
 
+def test_a_directory_opens_only_when_its_entries_have_followed(sides):
+    pair = Pair(sides)
+    pair.a.put_bytes(b"first", pair / "a")
+    pair.a.put_bytes(b"secret", pair / "z")
+    pair.a.ok("chmod", "700", pair.top)
+    pair.start().b.kill_services()
+    pair.b.ok("set", "replication_bytes_per_s", "1K")
+    pair.a.ok("rm", pair / "a", pair / "z")
+    pair.a.put_bytes(b"m" * 2000000, pair / "m")
+    pair.a.ok("chmod", "755", pair.top)
+    pair.b.serve()
+    wait_until(lambda: not pair.b.exists(pair / "a"), "the round has begun")
+    assert int(pair.b.json("stat", pair.top)["mode"], 8) == 0o700
+    pair.b.ok("unset", "replication_bytes_per_s")
+    assert int(pair.sync().b.json("stat", pair.top)["mode"], 8) == 0o755
+
+
 def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
     def put(side, name, *statements):
         side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))

@@ -10,9 +10,8 @@
 #include "gfs_tenant.h"
 #include "recovery.h"
 
-#define NAMES_AT_ONCE       1000U
-#define ACCOUNTS_AT_ONCE    100U
-#define RESTRICTIONS_FORMAT 5U
+#define NAMES_AT_ONCE    1000U
+#define ACCOUNTS_AT_ONCE 100U
 
 static void add_limit(void *arg, const struct gfs_tenant_load *load)
 {
@@ -58,7 +57,7 @@ static bool fetch_teams(const struct run *run)
         !data_check(run->ctl, gfs_metadata_format(run->target.ctl->fs, &format))) {
         return false;
     }
-    if (format >= RESTRICTIONS_FORMAT) {
+    if (format >= ACCOUNTS_RESTRICTIONS_FORMAT) {
         err = account_list_for_standby(ctl->fs, is_whole(run), &run->accounts->teams);
     } else if (run->round == NULL || is_whole(run)) {
         err = account_list(ctl->fs, 0, &run->accounts->teams);

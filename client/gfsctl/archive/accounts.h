@@ -8,6 +8,8 @@
 
 #include "run.h"
 
+#define ACCOUNTS_RESTRICTIONS_FORMAT 5U /* from which a standby takes restrictions alone */
+
 /* Sets run->accounts, if the run copies any. */
 bool accounts_load(struct run *run, bool with_teams);
 /* Before a restore into another cluster. Without --force, refuses an owner of a file or key whose

@@ -205,8 +205,13 @@ bool archive_check_demotion(struct archive_operand source, struct archive_operan
 /* They come first, so that a removed key does not wait for a long round. */
 static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
 {
-    bool has_new_keys =
-        copied->accounts == NULL || copied->keys_version != run->round->keys_version;
+    uint32_t format = copied->format;
+    if (format < ACCOUNTS_RESTRICTIONS_FORMAT &&
+        !data_check(run->ctl, gfs_metadata_format(run->target.ctl->fs, &format))) {
+        return false;
+    }
+    bool has_new_keys = copied->accounts == NULL || copied->format != format ||
+                        copied->keys_version != run->round->keys_version;
     if (has_new_keys) {
         archive_accounts_release(copied);
         if (!keys_load(run, &copied->keys) || copied->keys == NULL) {
@@ -230,6 +235,7 @@ static bool replicate_accounts(struct run *run, struct archive_accounts *copied)
     entry_free(copied->accounts);
     copied->accounts = entry_clone(run->accounts);
     copied->keys_version = run->round->keys_version;
+    copied->format = format;
     return true;
 }
 

@@ -42,6 +42,7 @@ struct archive_comparison {
 /* What the last rounds have copied, other than files. Zero it first. */
 struct archive_accounts {
     uint64_t keys_version;
+    uint32_t format; /* of the standby's metadata, which decides what it gets */
     Gfs__AccessKeysReply *keys;
     Gfs__ArchiveAccounts *accounts;
 };

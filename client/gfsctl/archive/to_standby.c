@@ -329,22 +329,27 @@ static void visit_file(struct walk *walk, const struct place *place, struct run_
 /* ---- directories ---- */
 
 /* The attributes are set first, so that it is never more open than its source, and again for the
- * time. */
+ * time. Its mode gains no permission until the entries have followed too. */
 static bool update_dir(struct walk *walk, const struct run_pair *dir, uint64_t inode)
 {
     struct run *run = walk->run;
     bool is_same = dir->target != NULL && entry_equal(dir->source->attrs, dir->target->attrs);
     policies_keep_safety(run, dir);
-    if (!policies_copy(run->target.ctl, dir, inode != TREE_ROOT_INODE) ||
-        (!is_same && !buckets_set_dir_attrs(run, dir, inode))) {
+    uint32_t *mode = &dir->source->attrs->mode;
+    uint32_t gained = dir->target != NULL ? *mode & ~dir->target->attrs->mode & ACCESSPERMS : 0;
+    *mode &= ~gained;
+    bool is_done = policies_copy(run->target.ctl, dir, inode != TREE_ROOT_INODE) &&
+                   (is_same || buckets_set_dir_attrs(run, dir, inode));
+    *mode |= gained;
+    if (!is_done) {
         return false;
     }
     uint64_t changes = run_changes(run);
     walk->depth++;
     visit_entries(walk, dir, inode);
     walk->depth--;
-    return (changes == run_changes(run) && dir->base == NULL) || ctl_is_over(run->ctl) ||
-           buckets_set_dir_attrs(run, dir, inode);
+    return (changes == run_changes(run) && dir->base == NULL && gained == 0) ||
+           ctl_is_over(run->ctl) || buckets_set_dir_attrs(run, dir, inode);
 }
 
 static void visit_dir(struct walk *walk, const struct place *place, struct run_pair *dir)
