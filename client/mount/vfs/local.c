@@ -42,8 +42,10 @@ static bool is_plain_file(const struct op *op, const struct node *node)
         return false;
     }
     const struct gfs_inode_attr *attr = &node->attr;
-    /* Another name may be in a bucket, or in a directory that is not delegated. */
-    bool has_own_names = attr->nlink == 1 || (attr->nlink > 1 && attr->nlink == node->logged.nlink);
+    /* Another name may be in a bucket, or in a directory that is not delegated. So several must all
+     * be in `logged.dir`, which the mount keeps while the file has changes in the log. */
+    bool has_own_names = attr->nlink == 1 || (attr->nlink > 1 && node->logged.count > 0 &&
+                                              attr->nlink == node->logged.nlink);
     return has_own_names && !attr->has_xattrs && attr->retention_mode == 0 && !attr->legal_hold &&
            (node->logged.count > 0 || node_has_current_attr(op->vfs->nodes, node));
 }
@@ -170,9 +172,9 @@ static bool make_link(struct op *op)
 {
     struct node *file = op->task.node;
     const struct node_delegation *held = own_dir(op, op->req->inode2);
-    if (held == NULL || file->logged.count == 0 || !is_plain_file(op, file) ||
-        (file->attr.uid != held->grant.uid && !held->grant.may_chown) || file->attr.nlink > 1 ||
-        !lacks(op, held->dir, op->req->name2) || !op_knows_attr(op)) {
+    if (held == NULL || file->logged.count == 0 || file->logged.dir != held->dir->inode ||
+        !is_plain_file(op, file) || (file->attr.uid != held->grant.uid && !held->grant.may_chown) ||
+        file->attr.nlink > 1 || !lacks(op, held->dir, op->req->name2) || !op_knows_attr(op)) {
         return false;
     }
     struct node_change change = change_of(op, GFS_MSG_LINK, held->dir, file);
@@ -220,7 +222,7 @@ static bool move_name(struct op *op)
     struct node *file = node_named(nodes, from->dir, req->name);
     struct node *replaced = node_named(nodes, to->dir, req->name2);
     bool may_replace = req->flags == 0 && replaced != file && is_plain_file(op, replaced);
-    if (!is_plain_file(op, file) ||
+    if (!is_plain_file(op, file) || (file->attr.nlink > 1 && from != to) ||
         !(replaced != NULL ? may_replace : lacks(op, to->dir, req->name2))) {
         return false;
     }
