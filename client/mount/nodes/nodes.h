@@ -349,7 +349,9 @@ void node_expect_removals(struct node_table *table, uint64_t inode, uint32_t uid
 void node_expect_more_removals(struct node_table *table, const struct node *parent, uint32_t uid);
 /* After its grant: the user for whom it should be listed now, or NULL. */
 const struct node_user *node_lister_ahead(struct node_table *table, uint64_t inode);
-/* Keeps it from becoming idle. NULL: the directory is not delegated. */
+/* NULL: the directory is not delegated. */
+struct node_delegation *node_held_delegation(struct node_table *table, uint64_t inode);
+/* The same, and keeps it from becoming idle. */
 struct node_delegation *node_use_delegation(struct node_table *table, uint64_t inode);
 uint64_t node_delegation_id(struct node_table *table, uint64_t inode); /* 0: likewise */
 /* is_certain: the master has a delegation of the inode, even if this table has none. */

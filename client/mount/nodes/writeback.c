@@ -89,22 +89,27 @@ void node_want_delegation(struct node_table *table, uint64_t inode, const struct
     }
 }
 
-struct node_delegation *node_use_delegation(struct node_table *table, uint64_t inode)
+struct node_delegation *node_held_delegation(struct node_table *table, uint64_t inode)
 {
     const struct node *dir = node_find(table, inode);
-    if (dir == NULL || !node_is_delegated(dir)) {
-        return NULL;
+    return dir != NULL && node_is_delegated(dir) ? dir->delegation : NULL;
+}
+
+struct node_delegation *node_use_delegation(struct node_table *table, uint64_t inode)
+{
+    struct node_delegation *held = node_held_delegation(table, inode);
+    if (held != NULL) {
+        held->used_ms = table->now_ms;
+        DL_DELETE(table->log.delegations, held);
+        DL_APPEND(table->log.delegations, held);
     }
-    dir->delegation->used_ms = table->now_ms;
-    DL_DELETE(table->log.delegations, dir->delegation);
-    DL_APPEND(table->log.delegations, dir->delegation);
-    return dir->delegation;
+    return held;
 }
 
 uint64_t node_delegation_id(struct node_table *table, uint64_t inode)
 {
-    const struct node *dir = node_find(table, inode);
-    return dir != NULL && node_is_delegated(dir) ? dir->delegation->id : 0;
+    const struct node_delegation *held = node_held_delegation(table, inode);
+    return held != NULL ? held->id : 0;
 }
 
 void nodes_return_all(struct node_table *table)

@@ -19,15 +19,14 @@
 static struct node_delegation *own_dir(const struct op *op, uint64_t inode)
 {
     struct node_table *nodes = op->vfs->nodes;
-    struct node_delegation *held = node_use_delegation(nodes, inode);
-    if (held == NULL) {
+    struct node_delegation *held = node_held_delegation(nodes, inode);
+    if (held == NULL || !op_is_user(op, held->user)) {
         return NULL;
     }
-    const struct node *dir = held->dir;
+    const struct node *dir = node_use_delegation(nodes, inode)->dir;
     uint32_t own_changes = dir == op->task.node && op->task.has_place;
     bool is_quiet = dir->running[NODE_CHANGES] == own_changes && dir->interrupted == 0;
-    return op_is_user(op, held->user) && is_quiet && node_has_current_attr(nodes, dir) ? held
-                                                                                       : NULL;
+    return is_quiet && node_has_current_attr(nodes, dir) ? held : NULL;
 }
 
 static bool lacks(const struct op *op, struct node *dir, const char *name)
