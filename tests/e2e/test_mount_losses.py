@@ -45,3 +45,54 @@ def test_a_file_with_a_name_in_a_returned_directory_is_changed(cluster, holder, 
         os.chmod(holder / f"{second}/h{number}", 0o600)
     sync(holder / second)
     assert count(holder, "changes_lost") == 0 and cluster.exists(f"/{second}/h4")
+
+
+def crash_with_changes(master, holder):
+    """REQUIRES: the master is frozen, so that it never gets them."""
+    master.kill()
+    kill_daemon(holder)
+    master.start()
+
+
+@pytest.mark.parametrize("remover", ["is in transit", "is another process"])
+def test_a_crash_that_loses_a_copy_keeps_the_original(cluster, holder, make_program, remover):
+    cluster.put_bytes(b"old", "/original")
+    cluster.ok("chmod", "1777", "/")  # so that it is not delegated
+    name = new_directory(cluster, holder)
+    copier, other = make_program(holder), make_program(holder)
+    copier.do(f"{FAILS}; os.stat('original'); os.listdir('.'); os.stat('{name}')")
+    freeze(cluster.master.pid)
+    copier.do(f"os.mkdir('{name}/copy')")
+    if remover == "is in transit":
+        copier.begin("result = fails(lambda: os.unlink('original'))")
+    crash_with_changes(cluster.master, holder)
+    if remover == "is in transit":
+        copier.wait()
+        copier.do(f"assert result == {errno.EIO}")
+    other.do(f"{FAILS}; os.mkdir('harmless')")
+    for change in "unlink('original')", "rename('original', 'g')", "truncate('original', 0)":
+        other.do(f"assert fails(lambda: os.{change}) == {errno.EIO}")
+    assert cluster.get_bytes("/original") == b"old" and not cluster.exists(f"/{name}/copy")
+    other.do(f"assert fails(lambda: os.fsync(os.open('.', 0))) == {errno.EIO}")
+    upgrade(holder)  # which must not report it again
+    other.do("os.unlink('original')")
+
+
+def test_a_crash_is_reported_to_the_user_whose_changes_it_loses(company):
+    company.ok("mkdir", "-p", "/top/d")
+    company.ok("chmod", "777", "/top/d")
+    mount = shared_mount(company, "/top")
+
+    def run(uid, script):
+        return shell(mount, uid, script).returncode
+
+    try:
+        assert run(4001, "touch d/other") == 0
+        delegate(company, "d", lambda script: run(4000, script))  # once the other has been idle
+        freeze(company.masters[0].pid)
+        assert run(4000, "mkdir d/probe") == 0  # a name that is known to be free
+        crash_with_changes(company.masters[0], mount)
+        assert run(4001, "rm d/other") == 0 and run(4001, "sync d") != 0
+        assert run(4000, "sync d") != 0 and run(4000, "sync d") == 0
+    finally:
+        mount.finish()

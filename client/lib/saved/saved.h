@@ -115,6 +115,7 @@ struct saved_holder {
 struct saved_closer {
     uint64_t inode; /* 0: the thread has changes in the log instead */
     uint32_t thread;
+    _Atomic uint32_t user; /* its uid + 1; 0: the loss is not to be reported to the user (again) */
 };
 
 /* The last reply to a READDIR. The listing goes on at `position + i` after the i-th name. */

@@ -3,8 +3,9 @@
  *
  * The first caller that asks gets the error, since it may act for the writer, as sync(1) does. The
  * writer's own process gets it too, however many others have. With `writeback`, so does the first
- * caller of the writer's user. And the writer's process must not go on to remove the original of a
- * lost copy, so its next changes fail as well.
+ * caller of the writer's user. And the writer must not go on to remove the original of a lost copy.
+ * So the next changes of its process fail as well, and the removals of its user, because a script
+ * runs each step in a new process.
  */
 #include <stdlib.h>
 #include <utlist.h>
@@ -36,9 +37,14 @@ static void add(struct vfs_closer **list, const struct saved_closer *record, voi
     DL_APPEND(*list, closer);
 }
 
+static uint32_t user_of(const struct op *op)
+{
+    return op->req->uid + 1;
+}
+
 void op_note_closer(const struct op *op)
 {
-    const struct saved_closer record = {.inode = op->req->inode, .thread = op->req->thread};
+    const struct saved_closer record = {op->req->inode, op->req->thread, user_of(op)};
     /* A handle without unsynced writes has nothing to lose. */
     if (record.thread != 0 && (op->handle->saved == NULL || op->handle->saved->is_unsynced)) {
         add(&op->handle->closers, &record,
@@ -49,12 +55,15 @@ void op_note_closer(const struct op *op)
 void op_note_changer(const struct op *op)
 {
     struct vfs *vfs = op->vfs;
-    const struct saved_closer record = {.thread = op->req->thread};
-    struct vfs_closer *changer;
+    const struct saved_closer record = {.thread = op->req->thread, .user = user_of(op)};
+    struct vfs_closer *changer = vfs->changers;
     if (record.thread == 0) {
         return;
     }
-    DL_SEARCH_SCALAR(vfs->changers, changer, record.thread, record.thread);
+    while (changer != NULL &&
+           (changer->record.thread != record.thread || changer->record.user != record.user)) {
+        changer = changer->next;
+    }
     if (changer == NULL) {
         add(&vfs->changers, &record,
             saved_add(vfs->options.saved, SAVED_CLOSER, &record, sizeof(record), NULL, 0));
@@ -63,19 +72,30 @@ void op_note_changer(const struct op *op)
         DL_APPEND(vfs->changers, changer);
     }
     vfs->changers->prev->position = vfs->nodes->log.appended;
-    vfs->changers->prev->uid = op->req->uid;
 }
 
-static void note_user_loss(struct vfs *vfs, uint32_t uid)
+static struct vfs_closer *find_lost_user(const struct vfs *vfs, uint32_t wanted)
 {
     struct vfs_closer *user;
-    size_t count;
-    DL_SEARCH_SCALAR(vfs->lost_users, user, uid, uid);
-    if (user != NULL) {
+    DL_SEARCH_SCALAR(vfs->lost_users, user, record.user, wanted);
+    return user;
+}
+
+static void note_user_loss(struct vfs *vfs, struct vfs_closer *closer)
+{
+    if (!vfs->options.writeback || closer->record.user == 0) {
         return;
     }
-    add(&vfs->lost_users, &(struct saved_closer){0}, NULL);
-    vfs->lost_users->prev->uid = uid;
+    struct vfs_closer *user = find_lost_user(vfs, closer->record.user);
+    size_t count;
+    if (user == NULL) {
+        add(&vfs->lost_users, &(struct saved_closer){.user = closer->record.user}, NULL);
+        user = vfs->lost_users->prev;
+    }
+    user->refused_ms = vfs->nodes->now_ms;
+    if (closer->saved != NULL) { /* it stays for its process, which may never ask */
+        ((struct saved_closer *)closer->saved)->user = 0;
+    }
     DL_COUNT(vfs->lost_users, user, count);
     if (count > LOST_CLOSERS_MAX) {
         forget(vfs, &vfs->lost_users, vfs->lost_users);
@@ -84,8 +104,7 @@ static void note_user_loss(struct vfs *vfs, uint32_t uid)
 
 static bool take_user_loss(const struct op *op)
 {
-    struct vfs_closer *user;
-    DL_SEARCH_SCALAR(op->vfs->lost_users, user, uid, op->req->uid);
+    struct vfs_closer *user = find_lost_user(op->vfs, user_of(op));
     if (user == NULL) {
         return false;
     }
@@ -98,11 +117,10 @@ void vfs_end_changers(struct vfs *vfs, bool is_lost)
     struct vfs_closer *lost = NULL;
     for (struct vfs_closer *at = vfs->changers, *next; at != NULL; at = next) {
         next = at->next;
-        if (is_lost ||
-            (vfs->nodes->log.has_cancelled && nodes_has_cancelled(vfs->nodes, at->uid))) {
+        if (is_lost || (vfs->nodes->log.has_cancelled &&
+                        nodes_has_cancelled(vfs->nodes, at->record.user - 1))) {
             DL_DELETE(vfs->changers, at);
             DL_APPEND(lost, at);
-            note_user_loss(vfs, at->uid);
         }
     }
     vfs_keep_closers(vfs, &lost);
@@ -117,6 +135,7 @@ void vfs_keep_closers(struct vfs *vfs, struct vfs_closer **list)
     while (*list != NULL) {
         struct vfs_closer *closer = *list, *earlier;
         size_t count;
+        note_user_loss(vfs, closer);
         DL_SEARCH_SCALAR(vfs->lost_closers, earlier, record.thread, closer->record.thread);
         if (earlier != NULL) {
             earlier->refused_ms = closer->refused_ms;
@@ -191,7 +210,7 @@ enum gfs_err op_take_loss(const struct op *op)
 static bool may_rely_on_loss(const struct op *op)
 {
     const struct vfs_op *req = op->req;
-    if (!op->vfs->options.writeback || req == NULL || req->is_resent ||
+    if (!op->vfs->options.writeback || req == NULL ||
         !((op->flags & OP_NAMES) || req->type == VFS_SETATTR)) {
         return false;
     }
@@ -231,17 +250,26 @@ static bool has_ended(const struct op *op, const struct vfs_closer *closer)
            host->shares_process(host->arg, op->req->thread, op->req->thread);
 }
 
+/* For a while, the loss fails the changes that can destroy data. */
+static bool refuses(const struct op *op, const struct vfs_closer *loser)
+{
+    const struct vfs_op *req = op->req;
+    bool destroys = req->type == VFS_UNLINK || req->type == VFS_RENAME ||
+                    (req->type == VFS_SETATTR && (req->flags & GFS_SET_SIZE));
+    return destroys && op->vfs->nodes->now_ms < loser->refused_ms + REFUSAL_MS;
+}
+
 bool op_follows_loss(const struct op *op)
 {
     struct vfs *vfs = op->vfs;
-    if (vfs->lost_closers == NULL || !may_rely_on_loss(op)) {
+    if ((vfs->lost_closers == NULL && vfs->lost_users == NULL) || !may_rely_on_loss(op)) {
         return false;
     }
-    bool removes = op->req->type == VFS_UNLINK || op->req->type == VFS_RENAME, follows = false;
+    const struct vfs_closer *user = find_lost_user(vfs, user_of(op));
+    bool follows = user != NULL && refuses(op, user);
     for (struct vfs_closer *at = vfs->lost_closers, *next; at != NULL; at = next) {
         next = at->next;
-        if (at->refused_ms != 0 &&
-            (!removes || vfs->nodes->now_ms >= at->refused_ms + REFUSAL_MS)) {
+        if (at->refused_ms != 0 && !refuses(op, at)) {
             continue;
         }
         if (is_of_caller(op, at)) {

@@ -75,8 +75,7 @@ struct vfs_closer {
     bool has_other_files; /* that lost data too */
     bool has_changes;     /* in the log */
     uint64_t position;    /* of the last of those */
-    uint32_t uid;         /* likewise */
-    uint64_t refused_ms;  /* when the loss first failed a change of its process; 0: never */
+    uint64_t refused_ms;  /* when the loss began to fail its removals; 0: not yet */
     struct vfs_closer *prev, *next;
 };
 
@@ -310,7 +309,7 @@ struct vfs {
     struct vfs_handle *unlocking;    /* released, and closing them may unlock; oldest first */
     struct vfs_closer *changers;     /* threads with changes in the log, by their last one */
     struct vfs_closer *lost_closers; /* whose processes have not learned of it; oldest first */
-    struct vfs_closer *lost_users;   /* likewise, for the users of lost changes; only their uid */
+    struct vfs_closer *lost_users;   /* likewise, for their users; with `writeback` */
     uint64_t last_handle;
     uint64_t busy_count; /* operations, and handles that are not closed */
     uint32_t invalidation_count;
