@@ -96,3 +96,18 @@ def test_a_crash_is_reported_to_the_user_whose_changes_it_loses(company):
         assert run(4000, "sync d") != 0 and run(4000, "sync d") == 0
     finally:
         mount.finish()
+
+
+@pytest.mark.parametrize("option", ["async_close", "writeback"])
+def test_a_close_waits_for_its_data_when_space_runs_out(cluster, make_mount, make_program, option):
+    mount = make_mount(cluster, "-o", option + ",timeout=2s")
+    cluster.put_bytes(bytes(1 << 20), "/ballast")
+    name = new_directory(cluster, mount) if option == "writeback" else "."
+    program = make_program(mount)
+    program.do(f"{FAILS}; fd = os.open('{name}/f', os.O_CREAT | os.O_WRONLY); "
+               "os.write(fd, b'first'); os.fsync(fd)")
+    cluster.servers[0].args += ["--free-min", "1000T"]
+    cluster.servers[0].restart()
+    cluster.wait_servers_up(1)
+    wait_until(lambda: not is_delegated(cluster, mount / name), "no directory is delegated")
+    program.do("os.write(fd, b'second'); assert fails(lambda: os.close(fd))")

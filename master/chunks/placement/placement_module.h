@@ -22,6 +22,8 @@ char *service_warnings(struct op *op);
 #define SERVICE_BLOCKER_BYTES (SHORTAGE_TEXT_BYTES + 32U)
 /* For files with the goal of the root directory, at the replicas that they get now. */
 const struct forecast *service_forecast(const struct service *service);
+/* Whether a write may soon find no space. No close may then return before its data is stored. */
+bool service_is_nearly_full(const struct service *service);
 /* Its writable bytes are the forecast's. ret_blocker: why no file with that goal can be
  * written; "": it can. */
 struct space service_space(const struct service *service, char ret_blocker[SERVICE_BLOCKER_BYTES]);

@@ -15,6 +15,8 @@
 #define WARNING_BYTES 200u
 #define DAY_S         86400
 
+#define NEARLY_FULL_PART 20U /* of the space; reports of free space come late */
+
 static void why_draining(const struct service *service, const struct registry_server *server,
                          char ret_why[SERVICE_WHY_BYTES])
 {
@@ -235,6 +237,13 @@ const struct forecast *service_forecast(const struct service *service)
         cache->forecast_until_ms = loop_now_ms() + TOPOLOGY_LIFE_MS;
     }
     return &cache->forecast;
+}
+
+bool service_is_nearly_full(const struct service *service)
+{
+    uint64_t usable_bytes = service_forecast(service)->usable_bytes;
+    uint64_t used_bytes = module_placement(service)->forecast_space.used_bytes;
+    return usable_bytes < (used_bytes + usable_bytes) / NEARLY_FULL_PART;
 }
 
 /* 0: a new chunk gets as many machines as its replicas should have. */

@@ -18,6 +18,7 @@
 #include <utlist.h>
 
 #include "gfs_inode.h"
+#include "master/chunks/placement/placement_module.h"
 #include "master/fs/sessions/sessions.h"
 #include "master/fs/sessions/sessions_module.h"
 #include "master/fs/snapshots/snapshots.h"
@@ -197,7 +198,8 @@ bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode)
     if (ns_inode_live(ns, inode, &file) != GFS_OK) {
         return false;
     }
-    if (service_snapshot_is_pending(waits->service, file)) {
+    if (service_snapshot_is_pending(waits->service, file) ||
+        service_is_nearly_full(waits->service)) {
         return true;
     }
     if (!ns_keeps_versions(service_ns(waits->service), file)) {

@@ -21,7 +21,8 @@ void close_waits_stop(struct close_waits *waits);
 bool close_waits_admit(struct close_waits *waits, const struct request *request);
 /* A file at or below the inode that has a close lock; NULL: none. */
 struct inode *close_waits_below(const struct close_waits *waits, uint64_t top_id, bool only_kept);
-/* Whether the file is about to be replaced, removed or snapshotted. It then gets no close lock. */
+/* Whether the file is about to be replaced, removed or snapshotted, or its data may find no space.
+ * It then gets no close lock. */
 bool close_waits_blocks_lock(const struct close_waits *waits, uint64_t inode);
 /* The file's close lock was released. Its requests go on in a later turn of the loop. */
 void close_waits_released(struct close_waits *waits, uint64_t inode);

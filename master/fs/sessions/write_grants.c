@@ -1,6 +1,7 @@
 /* Decides which write delegations are granted. Layer 6. docs/internals/delegations.md. */
 #include <string.h>
 
+#include "master/chunks/placement/placement_module.h"
 #include "master/cluster/pairs/pairs.h"
 #include "sessions_impl.h"
 #include "sessions_shell.h"
@@ -66,7 +67,7 @@ bool service_is_plain_dir(const struct service *service, const struct inode *dir
         ns_policy(ns, dir, POLICY_QUOTA_BYTES, &value) ||
         ns_policy(ns, dir, POLICY_QUOTA_FILES, &value) || ns_retention_has_default(ns, dir) ||
         service_pairing(service, dir) != SERVICE_UNPAIRED || is_near(ns, LIMIT_INODES) ||
-        is_near(ns, LIMIT_METADATA_MEMORY)) {
+        is_near(ns, LIMIT_METADATA_MEMORY) || service_is_nearly_full(service)) {
         return false;
     }
     for (const struct inode *at = dir; at != NULL; at = ns_parent(ns, at)) {

@@ -5,6 +5,7 @@
  * opens or changes a file in it, or does anything to a tree that contains it. It may only learn the
  * attributes of directories, so that paths through the directory stay usable.
  */
+#include "master/chunks/placement/placement_module.h"
 #include "sessions_impl.h"
 #include "sessions_shell.h"
 
@@ -238,6 +239,10 @@ static void maintain(struct service *service)
     struct write_delegations *all = module_delegations(service);
     if (all->holders == NULL || journal_full(service_journal(service))) {
         return;
+    }
+    /* Their holders have files in stock whose close would not ask for space. */
+    if (all->dir_count > 0 && service_is_nearly_full(service)) {
+        recall_below(service, NS_ROOT_INODE, 0);
     }
     uint32_t left = TICK_HOLDERS_MAX;
     for (struct write_holder *at = all->holders, *next; at != NULL && left > 0; at = next) {
