@@ -111,3 +111,16 @@ def test_a_close_waits_for_its_data_when_space_runs_out(cluster, make_mount, mak
     cluster.wait_servers_up(1)
     wait_until(lambda: not is_delegated(cluster, mount / name), "no directory is delegated")
     program.do("os.write(fd, b'second'); assert fails(lambda: os.close(fd))")
+
+
+def test_the_log_names_the_file_that_has_lost_its_data(cluster, make_mount, make_program):
+    mount = make_mount(cluster, "-o", "writeback,timeout=1s")
+    name, program = new_directory(cluster, mount), make_program(mount)
+    program.do(f"{FAILS}; fd = os.open('{name}/f', os.O_CREAT | os.O_WRONLY)")
+    freeze(cluster.servers[0].pid)
+    try:
+        program.do("os.write(fd, b'data'); assert fails(lambda: os.fsync(fd))")
+    finally:
+        os.kill(cluster.servers[0].pid, signal.SIGCONT)
+    found = re.search(rb'writeback_failed inode=(\d+) why="\w+ inode (\d+)', read(mount.log_path))
+    assert found[1] == found[2]

@@ -316,7 +316,13 @@ bool inode_reopen(struct gfs *fs, uint64_t inode, const struct gfs_inode_attr *a
 
 static enum gfs_err give_descriptor(struct open_op *self, struct gfs_file **ret_file)
 {
-    const struct file_cache_args args = cache_args(self);
+    struct file_cache_args args = cache_args(self);
+    char path[32];
+    if (self->create.tmpfile && operation_extras(&self->op) != NULL) {
+        /* The request names a directory, and a mount may link the file into another. */
+        snprintf(path, sizeof(path), "inode %" PRIu64, args.inode);
+        args.path = path;
+    }
     struct gfs_file *file = NULL;
     enum gfs_err err = descriptor_new(self->handle, &args, &file);
     if (err != GFS_OK) {
