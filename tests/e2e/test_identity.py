@@ -385,3 +385,21 @@ def test_a_person_does_not_get_the_files_of_a_system_account(site, provider):
     assert "bin" not in readers(site, path)
     site.ok("chown", uid, path)
     assert "bin" in readers(site, path)
+
+
+def test_a_grant_has_only_the_buckets_group_until_its_owner_leaves_it(site):
+    team, other, bucket = unique("team"), unique("other"), unique("bucket")
+    (owner, s3), (guest, guest_s3) = site.user("--groups", team), site.user()
+    s3.create_bucket(Bucket=bucket)
+    site.ok("group", "add", other)
+    site.ok("group", "join", other, owner)
+    site.ok("user", "attach", guest, "readonly")
+    site.ok("chown", f":{team}", top := f"/buckets/{bucket}")
+    site.ok("s3", "share", top)
+    for group in team, other:
+        site.ok("mv", private_file(site, f"0:{group}", "640"), f"{top}/{group}")
+    for command, expected in ("join", [True, False]), ("leave", [False, False]):
+        site.ok("group", command, team, owner)
+        assert [code_of(guest_s3.get_object, Bucket=bucket, Key=key) == "OK"
+                for key in (team, other)] == expected
+        assert [guest in readers(site, f"{top}/{key}") for key in (team, other)] == expected

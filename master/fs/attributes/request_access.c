@@ -71,6 +71,19 @@ static enum gfs_err take_user(struct op *op, struct auth_ids *ret_ids, struct ns
     return GFS_OK;
 }
 
+/* A report names all groups, as a gateway does, so the account adds none. */
+static struct auth_ids without_added(struct auth_ids present, const struct auth_ids *named)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < present.gid_count; i++) {
+        if (present.gids[i] == AUTH_ID_NOBODY || auth_has_gid(named, present.gids[i])) {
+            present.gids[count++] = present.gids[i];
+        }
+    }
+    present.gid_count = count;
+    return present;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     static const struct {
@@ -93,7 +106,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
     const struct account_identity identity =
         service_accounts_identify(op->service, &(struct account_holder){.ids = ids});
     const char *problem = user.ids == &ids && !identity.has_expired ? identity.refusal : NULL;
-    ids = identity.ids;
+    ids = msg->for_report ? without_added(identity.ids, &ids) : identity.ids;
     const struct ns_resolved *target = &request->paths[0].at;
     if (msg->for_report && (target->err != GFS_OK || !msg->is_other)) {
         return target->err != GFS_OK ? target->err : list_names(op, target->inode);

@@ -53,8 +53,7 @@ enum gfs_err service_accounts_disable_person(struct service *service, const char
     return accounts_put(module_accounts(service), &person.account, service_changes(service));
 }
 
-/* False: accounts have no say. A gateway has no session. It learns its users' identities with their
- * keys, and goes on acting as a bucket's owner for others. */
+/* False: accounts have no say. */
 static bool find_holder(const struct rpc_request *request, struct account_holder *ret_holder)
 {
     const struct auth_subject *who = rpc_conn_subject(request->conn);
@@ -66,8 +65,7 @@ static bool find_holder(const struct rpc_request *request, struct account_holder
             (struct account_holder){.name = who->name, .ids = who->ids, .sign_in = who->sign_in};
         return true;
     }
-    const Gfs__Context *context = request_context(request->msg);
-    const Gfs__Caller *caller = context != NULL && context->session != 0 ? context->caller : NULL;
+    const Gfs__Caller *caller = request_caller(request);
     *ret_holder = (struct account_holder){0};
     return caller != NULL && gfs_msg_right(request->type) == GFS_RIGHT_FILE &&
            auth_act_for(&who->delegation, caller->uid, caller->gid, caller->groups,
@@ -83,10 +81,14 @@ static bool receive(struct service *service, struct rpc_request *request)
     const struct account_identity identity = service_accounts_identify(service, &holder);
     request->caller = identity.ids;
     request->is_identified = true;
-    if (identity.refusal != NULL) {
-        service_refuse(request, GFS_ERR_ACCESS, identity.refusal);
+    /* A gateway has no session. It learns of refusals with its users' keys, and goes on acting as a
+     * bucket's owner for others. */
+    if (identity.refusal == NULL ||
+        (holder.ids.delegation != NULL && request_context(request->msg)->session == 0)) {
+        return true;
     }
-    return identity.refusal == NULL;
+    service_refuse(request, GFS_ERR_ACCESS, identity.refusal);
+    return false;
 }
 
 static enum gfs_err load(struct service *service, const struct change *record)
