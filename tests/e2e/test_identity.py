@@ -403,3 +403,11 @@ def test_a_grant_has_only_the_buckets_group_until_its_owner_leaves_it(site):
         assert [code_of(guest_s3.get_object, Bucket=bucket, Key=key) == "OK"
                 for key in (team, other)] == expected
         assert [guest in readers(site, f"{top}/{key}") for key in (team, other)] == expected
+
+
+def test_a_former_uid_goes_to_no_new_user(site):
+    site.token(name := unique("bob"), "--gids", "5000")
+    former = site.json("user", "ls", name)[0]["uid"]
+    site.token(name, "--uid", unique("3000"))
+    site.token(other := unique("carl"))
+    assert site.json("user", "ls", other)[0]["uid"] > former

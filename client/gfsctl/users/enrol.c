@@ -269,6 +269,21 @@ static enum ctl_exit check_uid(const struct enrol *enrol)
     return CTL_OK;
 }
 
+/* Files and credentials keep a former uid, so a group reserves it, as for a removed key. In a pair,
+ * ids are not given in order, and a uid changes to end a conflict that the group would renew. */
+static void reserve_former_uid(struct enrol *enrol)
+{
+    const struct roster_entry *user =
+        roster_by_name(&enrol->roster, ROSTER_USER, enrol->subject->name);
+    uint32_t uid = user != NULL ? user->ids.uid : 0;
+    if (uid >= AUTH_FREE_ID_FIRST && uid != enrol->subject->ids.uid && !enrol->is_paired &&
+        roster_by_id(&enrol->roster, ROSTER_GROUP, uid) == NULL) {
+        char name[AUTH_NAME_BYTES];
+        (void)snprintf(name, sizeof(name), "s3-%u", uid);
+        record_group(enrol, name, uid);
+    }
+}
+
 /* The ids that a name has in the roster come last, so they win over those of its keys. */
 static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
 {
@@ -296,6 +311,7 @@ static enum ctl_exit add_to_cluster(void *arg, struct roster *roster)
     if (result == CTL_OK) {
         result = add_named_groups(&enrol);
     }
+    reserve_former_uid(&enrol);
     roster_set(&enrol.roster, ROSTER_USER, enrol.subject->name, &enrol.subject->ids);
     *roster = enrol.roster;
     free(enrol.issued);
