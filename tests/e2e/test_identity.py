@@ -411,3 +411,11 @@ def test_a_former_uid_goes_to_no_new_user(site):
     site.token(name, "--uid", unique("3000"))
     site.token(other := unique("carl"))
     assert site.json("user", "ls", other)[0]["uid"] > former
+
+
+def test_a_token_takes_no_persons_account_by_name(site, provider):
+    person = Person(site, provider)
+    for options in [], ["--groups", "admin"], ["--uid", unique("3000")]:
+        assert f"--uid {person.uid}" in site.fails("token", "create", person.name, *options).err
+    site.login(site.token(person.name, "--uid", person.uid), unique("first"))
+    site.token(person.name)

@@ -293,12 +293,43 @@ static enum ctl_exit inherit_groups(const struct ctl *ctl, struct auth_subject *
     return CTL_OK;
 }
 
+/* People may choose their names at the provider, so a name alone must not share their account. */
+static enum ctl_exit check_person(const struct ctl *ctl, const char *name)
+{
+    Gfs__Accounts *users = NULL;
+    Gfs__CaStatus *issued = NULL;
+    struct auth_ids given = {0};
+    enum gfs_err err = account_list(ctl->fs, ACCOUNT_USER, &users);
+    const Gfs__Account *user = err == GFS_OK ? accounts_pick(users, name) : NULL;
+    bool is_meant = user == NULL || user->claims == NULL || user->claims->issued_s == 0 ||
+                    (auth_uid_parse(ctl_value_or(ctl, CTL_OPTION_UID, ""), &given) &&
+                     given.uid == user->number);
+    err = is_meant ? err : ca_list(ctl->fs, GFS_MSG_CA_CREDENTIALS, &issued);
+    for (size_t i = 0; issued != NULL && i < issued->n_credentials; i++) {
+        const Gfs__CaSubject *subject = issued->credentials[i]->subject;
+        is_meant |= has_name(subject, name) && subject->has_uid && subject->uid == user->number;
+    }
+    enum ctl_exit result = err == GFS_ERR_UNSUPPORTED ? CTL_OK : ca_report(ctl, err);
+    if (result == CTL_OK && !is_meant) {
+        result = ctl_fail(ctl,
+                          "%s is a person who signs in (%s); choose another name, or for that "
+                          "person give --uid %u",
+                          name, OUT_SAFE(user->alias), user->number);
+    }
+    gfs__accounts__free_unpacked(users, NULL);
+    gfs__ca_status__free_unpacked(issued, NULL);
+    return result;
+}
+
 static enum ctl_exit run_create(const struct ctl *ctl)
 {
     char text[JOIN_TOKEN_TEXT_BYTES], id[AUTH_TOKEN_ID_CHARS + 1];
     struct tokens_wanted wanted;
     struct join_token token;
     enum ctl_exit result = take_wanted(ctl, &wanted);
+    if (result == CTL_OK && wanted.subject.role == AUTH_ROLE_USER) {
+        result = check_person(ctl, wanted.subject.name);
+    }
     if (result == CTL_OK && wanted.subject.role == AUTH_ROLE_USER &&
         !ctl_has(ctl, CTL_OPTION_GROUPS)) {
         result = inherit_groups(ctl, &wanted.subject);
