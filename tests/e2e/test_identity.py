@@ -419,3 +419,15 @@ def test_a_token_takes_no_persons_account_by_name(site, provider):
         assert f"--uid {person.uid}" in site.fails("token", "create", person.name, *options).err
     site.login(site.token(person.name, "--uid", person.uid), unique("first"))
     site.token(person.name)
+
+
+def test_a_revoked_token_takes_back_only_what_it_gave(site):
+    own, wrong, bound = unique("own"), unique("wrong"), unique("bound")
+    (name, s3), at = site.user("--groups", own), {"Bucket": site.bucket(), "Key": "k"}
+    token = site.token(name, "--groups", f"{own},{wrong},{bound}")
+    site.ok("group", "attach", wrong, "readonly")
+    site.ok("group", "attach", bound, denial := site.add_policy(("Deny", "s3:PutObject", "*")))
+    site.ok("token", "revoke", token)
+    assert code_of(s3.get_object, **at) == "AccessDenied"
+    user, = site.json("user", "ls", name)
+    assert (user["groups"], user["policies"]) == ([own, bound], [denial])

@@ -174,14 +174,20 @@ static enum gfs_err apply_token_create(struct op *op, struct request *request)
 
 const struct request_type request_ca_token_create = {.apply = apply_token_create};
 
+static enum gfs_err set_names(struct op *op, const struct request *request, struct ca_step step,
+                              const Gfs__CaSetNamesRequest *msg)
+{
+    step.dates_names = ns_format_number(op->ns) >= RECORD_FORMAT_5;
+    step.keeps_users =
+        service_is_whole_standby(op->service) && !request_is_exempt(request, EXEMPT_STANDBY);
+    return ca_set_names(&step, msg);
+}
+
 static enum gfs_err apply_set_names(struct op *op, struct request *request)
 {
     struct issuer_call call;
     enum gfs_err err = service_ca_begin(op, &call);
-    call.step.dates_names = ns_format_number(op->ns) >= RECORD_FORMAT_5;
-    call.step.keeps_users =
-        service_is_whole_standby(op->service) && !request_is_exempt(request, EXEMPT_STANDBY);
-    return err == GFS_OK ? ca_set_names(&call.step, request->msg) : err;
+    return err == GFS_OK ? set_names(op, request, call.step, request->msg) : err;
 }
 
 const struct request_type request_ca_set_names = {.parse = request_parse_op_id,
@@ -204,6 +210,68 @@ static bool is_user(const struct ca *ca, const char *name)
         }
     }
     return false;
+}
+
+/* Whether a credential, token or key of the user has the group, or leaving would end a Deny. */
+static bool keeps_group(const struct op *op, const struct ca *ca, const char *name, uint32_t gid)
+{
+    const struct accounts *accounts = module_accounts(op->service);
+    const struct service_access_keys *keys = module_keys(op->service);
+    const Gfs__Account *group = accounts_by_number(accounts, ACCOUNT_GROUP, gid);
+    bool keeps = false;
+    for (size_t i = 0; group != NULL && i < group->n_policies; i++) {
+        keeps |=
+            account_may_have_effect(accounts_by_name(accounts, ACCOUNT_POLICY, group->policies[i]),
+                                    ACCOUNT_DENY);
+    }
+    for (size_t i = 0; i < ca->tables[CA_CREDENTIALS].count; i++) {
+        const Gfs__CaCredential *one = ca->tables[CA_CREDENTIALS].list[i];
+        keeps |= one->revoked_s == 0 && strcmp(one->subject->name, name) == 0 &&
+                 account_has_gid(one->subject->gids, one->subject->n_gids, gid);
+    }
+    for (size_t i = 0; i < ca->tables[CA_TOKENS].count; i++) {
+        const Gfs__CaToken *one = ca->tables[CA_TOKENS].list[i];
+        keeps |= !one->revoked && strcmp(one->subject->name, name) == 0 &&
+                 account_has_gid(one->subject->gids, one->subject->n_gids, gid);
+    }
+    for (size_t i = 0; i < keys->count; i++) {
+        const Gfs__AccessKeyRecord *one = keys->list[i].record;
+        keeps |= strcmp(one->name, name) == 0 && account_has_gid(one->gids, one->n_gids, gid);
+    }
+    return keeps;
+}
+
+/* The groups of a user's newest token apply to all keys, so those of a revoked one must go. */
+static enum gfs_err withdraw_groups(struct op *op, const struct request *request,
+                                    const struct ca_step *step, const Gfs__CaToken *token)
+{
+    const char *name = token->subject->name;
+    const Gfs__CaName *listed = ca_find(step->ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_USER, name));
+    if (token->subject->role != AUTH_ROLE_USER || token->uses > 0 || listed == NULL) {
+        return GFS_OK;
+    }
+    char groups[AUTH_GROUPS_BYTES], *rest = groups;
+    struct auth_ids withdrawn = {0};
+    COPY_TEXT(groups, token->subject->groups);
+    for (const char *one; withdrawn.gid_count < AUTH_GIDS_MAX && (one = strsep(&rest, ","));) {
+        const Gfs__CaName *group = ca_find(step->ca, CA_NAMES, ACCOUNT_ID(ACCOUNT_GROUP, one));
+        if (group != NULL && !keeps_group(op, step->ca, name, group->id)) {
+            withdrawn.gids[withdrawn.gid_count++] = group->id;
+        }
+    }
+    Gfs__CaName user = *listed, *list = &user;
+    user.gids = (uint32_t[AUTH_GIDS_MAX]){0};
+    user.n_gids = 0;
+    for (size_t i = 0; i < listed->n_gids && i < AUTH_GIDS_MAX; i++) {
+        if (i == 0 || !account_has_gid(withdrawn.gids, withdrawn.gid_count, listed->gids[i])) {
+            user.gids[user.n_gids++] = listed->gids[i];
+        }
+    }
+    Gfs__CaSetNamesRequest msg = GFS__CA_SET_NAMES_REQUEST__INIT;
+    msg.names = &list;
+    msg.n_names = 1;
+    msg.names_version = ca_state(step->ca)->names_version;
+    return user.n_gids < listed->n_gids ? set_names(op, request, *step, &msg) : GFS_OK;
 }
 
 /* The masters that are up and accepted, with the leader. */
@@ -267,6 +335,9 @@ static enum gfs_err apply_revoke(struct op *op, struct request *request)
     }
     err = is_token ? ca_token_revoke(&call.step, msg->name)
                    : ca_revoke(&call.step, msg->name, leader.name);
+    if (err == GFS_OK && is_token) {
+        err = withdraw_groups(op, request, &call.step, ca_find(call.step.ca, CA_TOKENS, msg->name));
+    }
     if (err == GFS_OK && !is_token && is_user(call.step.ca, msg->name)) {
         err = key_table_revoke(op->service, msg->name, INT64_MAX);
         err = err == GFS_OK ? service_accounts_disable_person(op->service, msg->name) : err;
