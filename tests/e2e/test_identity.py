@@ -431,3 +431,11 @@ def test_a_revoked_token_takes_back_only_what_it_gave(site):
     assert code_of(s3.get_object, **at) == "AccessDenied"
     user, = site.json("user", "ls", name)
     assert (user["groups"], user["policies"]) == ([own, bound], [denial])
+
+
+def test_the_name_of_a_key_changes_no_other_user(site):
+    (name, _), app = site.user("--groups", group := unique("team")), unique("app")
+    site.ok("s3", "key", "add", app, "--uid", site.json("user", "ls", name)[0]["uid"])
+    for command in (f"user attach {app} readwrite", f"user disable {app}",
+                    f"group leave {group} {app}"):
+        assert f"act as {name}" in site.fails(*command.split()).err

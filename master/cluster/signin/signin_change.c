@@ -17,6 +17,20 @@ struct edit {
     char id[ACCOUNT_ID_BYTES + 1];
 };
 
+/* The user for whom the keys of this name act. NULL: it is a user of its own. */
+static const char *find_real_user(const struct edit *edit)
+{
+    const struct ca *ca = edit->step->ca.ca;
+    bool has_only_keys = edit->id[0] == ACCOUNT_USER && ca_find(ca, CA_NAMES, edit->id) == NULL;
+    for (size_t i = 0; has_only_keys && i < ca->tables[CA_NAMES].count; i++) {
+        const Gfs__CaName *one = ca->tables[CA_NAMES].list[i];
+        if (one->name[0] == ACCOUNT_USER && one->id == edit->ids.uid) {
+            return one->name + 1;
+        }
+    }
+    return NULL;
+}
+
 /* A user or group may exist without a record. */
 static enum gfs_err open_account(struct edit *edit, enum account_kind kind, const char *name,
                                  bool creates)
@@ -33,6 +47,10 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
     }
     edit->ids = (struct auth_ids){0};
     bool is_named = has_number && signin_find_ids(step, edit->id, &edit->ids);
+    const char *real = is_named ? find_real_user(edit) : NULL;
+    if (real != NULL) {
+        return INVALID("the keys of %s act as %s; name that user, or remove them", name, real);
+    }
     const Gfs__Account *stored =
         is_named ? accounts_by_number(step->accounts, kind, edit->ids.uid) : NULL;
     stored = stored != NULL ? stored : accounts_stored(step->accounts, edit->id);
