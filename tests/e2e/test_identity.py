@@ -439,3 +439,25 @@ def test_the_name_of_a_key_changes_no_other_user(site):
     for command in (f"user attach {app} readwrite", f"user disable {app}",
                     f"group leave {group} {app}"):
         assert f"act as {name}" in site.fails(*command.split()).err
+
+
+def test_an_admin_key_does_not_prolong_its_power(site, provider):
+    def create(key, **more):
+        def extend(params, **_):
+            params["body"].update(Admin="true", **more)
+
+        iam = site.gateway.client(key, service="iam")
+        iam.meta.events.register("before-call", extend)
+        made = iam.create_access_key()["AccessKey"]
+        return {"access_key": made["AccessKeyId"], "secret_key": made["SecretAccessKey"]}
+
+    (name, _), person = site.user(), Person(site, provider, provider.admins)
+    first = site.json("s3", "key", "add", name, "--admin", "--expires", "1h")
+    second = create(first)
+    assert [one.get("expires") for one in site.json("s3", "key", "ls")
+            if one["access_key"] == second["access_key"]] == [first["expires"]]
+    site.ok("user", "add", name)
+    kept = create(web_identity(site.sts, person.token()),
+                  Uid=site.json("user", "ls", name)[0]["uid"])
+    site.ok("group", "leave", provider.admins, person.name)
+    assert not administers(site, kept)

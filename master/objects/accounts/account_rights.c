@@ -88,6 +88,11 @@ static bool is_admin_by_token(const struct accounts *accounts, const Gfs__Accoun
            !accounts_has_left(accounts, user, provider->provider->admin_group);
 }
 
+static bool is_former_admin(const struct accounts *accounts, const Gfs__Account *user)
+{
+    return user != NULL && user->was_token_admin && !is_admin_by_token(accounts, user);
+}
+
 /* The provider may have got its required group after the person's last sign-in. */
 static bool has_shown_group(const struct accounts *accounts, const Gfs__Account *provider,
                             const Gfs__AccountClaims *claims)
@@ -156,8 +161,7 @@ struct account_identity accounts_identify(const struct accounts *accounts, int64
         holder->sign_in < account_sign_in(user)) {
         identity.refusal = "this sign-in was ended; sign in again";
     }
-    identity.is_admin &=
-        user == NULL || !user->was_token_admin || is_admin_by_token(accounts, user);
+    identity.is_admin &= !is_former_admin(accounts, user) && !is_former_admin(accounts, named);
     /* A shared mount's machine has authenticated its callers, so they need no sign-in. */
     if (identity.has_expired && holder->ids.delegation != NULL) {
         identity.refusal = NULL;

@@ -354,6 +354,10 @@ static enum gfs_err draft(struct op *op, const Gfs__AccessKeyAddRequest *msg,
     ret_record->expires_ms = msg->expires_ms;
     if (admin != NULL) {
         ret_record->directory = admin->record->directory;
+        int64_t end_ms = msg->admin ? admin->record->expires_ms : 0;
+        if (end_ms != 0 && (msg->expires_ms == 0 || msg->expires_ms > end_ms)) {
+            ret_record->expires_ms = end_ms;
+        }
     }
     if (admin != NULL && msg->n_gids == 0) {
         enum gfs_err err = find_ids(op, admin, msg->name, ret_ids);
