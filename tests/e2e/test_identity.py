@@ -278,8 +278,9 @@ def test_a_linked_user_keeps_uid_and_groups(site, provider):
     assert site.run_as(f"{name}.oidc", "cat", private_file(site, f":{group}", "640")).code == 0
 
 
-def test_no_claim_leads_into_a_users_private_group(site, provider):
-    name, _ = site.user()
+@pytest.mark.parametrize("options", [[], ["--uid", "1700"]])
+def test_no_claim_leads_into_a_users_private_group(site, provider, options):
+    name, _ = site.user(*options)
     for option in ("--claim", name), ("--provider", provider.name):
         assert "private group" in site.fails("group", "add", name, *option).err
     for _ in range(2):
@@ -461,3 +462,10 @@ def test_an_admin_key_does_not_prolong_its_power(site, provider):
                   Uid=site.json("user", "ls", name)[0]["uid"])
     site.ok("group", "leave", provider.admins, person.name)
     assert not administers(site, kept)
+
+
+def test_a_group_that_redefines_the_admin_group_ends_its_sign_ins(site, provider):
+    site.ok("group", "rm", provider.admins)
+    key = web_identity(site.sts, Person(site, provider, provider.admins).token())
+    site.ok("group", "add", provider.admins, "--claim", unique("real"))
+    wait_until(lambda: not administers(site, key), "the sign-in has ended")

@@ -230,7 +230,8 @@ static enum gfs_err add_group(struct edit *edit)
     struct auth_ids namesake;
     if (edit->account.alias[0] == '\0' &&
         signin_find_user(edit->step, edit->msg->name, &namesake) &&
-        namesake.uid == edit->account.number && auth_has_gid(&namesake, namesake.uid)) {
+        auth_has_gid(&namesake, edit->account.number) &&
+        (namesake.uid == edit->account.number || namesake.gids[0] == edit->account.number)) {
         /* It gets no claim, so that no token leads into it. */
         return edit->msg->value[0] == '\0' && edit->msg->provider_name[0] == '\0'
                    ? save(edit)

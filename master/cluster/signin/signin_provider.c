@@ -227,10 +227,23 @@ enum gfs_err signin_add_group(const struct signin_step *step, const Gfs__Account
     return err == GFS_OK ? check_alias(step, group, NULL, claim) : err;
 }
 
+/* The claim that a provider's setting stands for, if it has this group's name. */
+static const char *meaning_of(const Gfs__Account *provider, const Gfs__Account *group,
+                              const char *name)
+{
+    return group != NULL && account_counts_for(group, provider) ? account_claim(group) : name;
+}
+
 bool signin_has_stale_members(const struct signin_step *step, const Gfs__Account *provider,
                               const Gfs__Account *changed_group)
 {
     const Gfs__Account *old = accounts_stored(step->accounts, changed_group->id);
+    const char *name = changed_group->id + 1;
+    if ((strcmp(provider->provider->admin_group, name) == 0 ||
+         strcmp(provider->provider->required_group, name) == 0) &&
+        strcmp(meaning_of(provider, old, name), meaning_of(provider, changed_group, name)) != 0) {
+        return true;
+    }
     if (old == NULL || (account_counts_for(changed_group, provider) &&
                         strcmp(account_claim(old), account_claim(changed_group)) == 0)) {
         return false;
