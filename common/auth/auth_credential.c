@@ -17,6 +17,7 @@ struct auth {
     char path[AUTH_PATH_BYTES];
     bool is_clear;                 /* constant once there are connections */
     bool follows_file;             /* likewise */
+    _Atomic bool is_reload_due;    /* the file is another user's, and waits for the expiry */
     enum auth_switching switching; /* likewise */
     bool is_guest;
     struct auth_hints hints;
@@ -332,7 +333,7 @@ void auth_free(struct auth *auth)
     free(auth);
 }
 
-enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
+static enum gfs_err reload(struct auth *auth, bool keeps_user, char ret_detail[AUTH_DETAIL_BYTES])
 {
     struct auth_loaded *before, *loaded;
     struct stat seen = look_at(auth->path);
@@ -340,13 +341,17 @@ enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
 
     pthread_mutex_lock(&auth->lock);
     auth->seen = seen;
+    auth->is_reload_due = false;
     if (err) {
         pthread_mutex_unlock(&auth->lock);
         return err;
     }
     before = auth->loaded;
-    if (before->subject.role != loaded->subject.role ||
-        strcmp(before->subject.cluster, loaded->subject.cluster) != 0) {
+    auth->is_reload_due = keeps_user && strcmp(before->subject.name, loaded->subject.name) != 0;
+    if (auth->is_reload_due) {
+        before = loaded;
+    } else if (before->subject.role != loaded->subject.role ||
+               strcmp(before->subject.cluster, loaded->subject.cluster) != 0) {
         snprintf(ret_detail, AUTH_DETAIL_BYTES,
                  "%.200s is now for another role or cluster: that needs a restart", auth->path);
         err = GFS_ERR_CREDENTIAL;
@@ -357,6 +362,11 @@ enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
     pthread_mutex_unlock(&auth->lock);
     auth_loaded_unref(before);
     return err;
+}
+
+enum gfs_err auth_reload(struct auth *auth, char ret_detail[AUTH_DETAIL_BYTES])
+{
+    return reload(auth, false, ret_detail);
 }
 
 void auth_follow_file(struct auth *auth)
@@ -378,9 +388,14 @@ void auth_renew_if_ended(struct auth *auth)
 {
     char detail[AUTH_DETAIL_BYTES];
 
-    if (auth->follows_file && (int64_t)time(NULL) >= reread_from_s(auth) &&
-        auth_file_has_changed(auth)) {
-        enum gfs_err err = auth_reload(auth, detail);
+    if (!auth->follows_file) {
+        return;
+    }
+    /* An administrator can end a sign-in early, so the same person's next one counts at once. */
+    bool has_ended = (int64_t)time(NULL) >= reread_from_s(auth);
+    if ((has_ended && auth->is_reload_due) ||
+        ((has_ended || auth_is_sign_in(auth)) && auth_file_has_changed(auth))) {
+        enum gfs_err err = reload(auth, !has_ended, detail);
 
         /* After a failure, the peer says that the old one has expired. */
         if (err == GFS_OK && auth_is_sign_in(auth)) {

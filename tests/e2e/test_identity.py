@@ -10,6 +10,7 @@ import pytest
 
 from company import Provider, becomes, code_of, running_company, unique, web_identity
 from daemon import BIN, ROOT
+from mounts import Mount
 from waiting import wait_until
 
 sys.path.insert(0, os.path.join(ROOT, "python"))
@@ -469,3 +470,18 @@ def test_a_group_that_redefines_the_admin_group_ends_its_sign_ins(site, provider
     key = web_identity(site.sts, Person(site, provider, provider.admins).token())
     site.ok("group", "add", provider.admins, "--claim", unique("real"))
     wait_until(lambda: not administers(site, key), "the sign-in has ended")
+
+
+@pytest.mark.fuse
+def test_a_mount_follows_the_login_after_an_ended_sign_in(site, provider, tmp_path):
+    person = Person(site, provider)
+    mount = Mount(",".join(one.addr for one in site.masters), str(tmp_path / "m"),
+                  ["--credential", site.path(person.name)])
+    try:
+        argv = ["cat", mount.wait_mounted().path + private_file(site, person.name, "600")]
+        take_away(site, provider, person, "user disable")()
+        assert subprocess.run(argv, capture_output=True).returncode == 1
+        assert site.log_in(person.token(), person.name).code == 0
+        wait_until(lambda: subprocess.run(argv, capture_output=True).stdout == b"data", "it reads")
+    finally:
+        mount.finish()
