@@ -485,3 +485,14 @@ def test_a_mount_follows_the_login_after_an_ended_sign_in(site, provider, tmp_pa
         wait_until(lambda: subprocess.run(argv, capture_output=True).stdout == b"data", "it reads")
     finally:
         mount.finish()
+
+
+@pytest.mark.fuse
+def test_a_default_acl_leaves_setgid_alone(site):
+    site.ok("mkdir", path := unique("/dir"))
+    site.ok("chown", "1999:1600", path)
+    site.ok("chmod", "2770", path)
+    site.ok("setfacl", "d:u:1500:r", path)
+    subprocess.run(["setpriv", "--reuid=1999", "--regid=1999", "--clear-groups", "setfacl", "-k",
+                    path[1:]], cwd=site.files("/"), check=True)
+    assert site.json("stat", path)["mode"] == "2770"

@@ -118,3 +118,12 @@ def test_permissions_change_behind_a_link(cluster):
         assert "user:4321:r--" in cluster.ok("getfacl", path).lines
     assert "not its target" in cluster.ok("chown", ":4321", "/link").err
     assert [attributes(cluster, path)[2] == 4321 for path in ("/link", "/d")] == [True, False]
+
+
+def test_only_a_directory_keeps_setgid_unless_it_is_named(cluster):
+    cluster.ok("mkdir", "/d")
+    cluster.ok("touch", "/d/f")
+    for mode, after in ("g=rX", ["2750", "0750"]), ("g=rx,g-s", ["0750", "0750"]):
+        cluster.ok("chmod", "-R", "2770", "/d")
+        cluster.ok("chmod", "-R", mode, "/d")
+        assert [attributes(cluster, path)[0] for path in ("/d", "/d/f")] == after

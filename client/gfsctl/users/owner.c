@@ -58,7 +58,7 @@ static bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mod
                              uint32_t *ret_keep)
 {
     size_t len = strlen(text);
-    uint32_t mode = 0, keep = 07777;
+    uint32_t mode = 0, keep = 07777, dir_keep = S_ISUID | S_ISGID; /* = alone leaves these */
     if (len > 0 && len <= 4 && strspn(text, "01234567") == len) {
         *ret_mode = (uint32_t)strtoul(text, NULL, 8);
         *ret_keep = 0;
@@ -76,11 +76,12 @@ static bool owner_parse_mode(const char *text, uint32_t umask, uint32_t *ret_mod
             }
             uint32_t gone = sign != '=' ? bits : said ? said | bits : 07777;
             keep &= ~gone;
+            dir_keep &= ~bits;
             mode = (mode & ~(gone | GFS_MODE_X(gone))) | (sign == '-' ? 0 : bits);
         }
         if (!*at) {
             *ret_mode = mode;
-            *ret_keep = keep;
+            *ret_keep = keep | GFS_MODE_X(dir_keep & ~keep);
             return true;
         }
     }

@@ -158,9 +158,11 @@ enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode)
 enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, uint32_t keep,
                              bool recursive, uint64_t *ret_changed)
 {
-    if ((mode & ~(07777 | GFS_MODE_X(0111))) != 0 || keep > 07777) {
+    /* Directories keep the bits within GFS_MODE_X. Older masters ignore those. */
+    bool is_keep_valid = (keep & ~(07777 | GFS_MODE_X(06000))) == 0;
+    if ((mode & ~(07777 | GFS_MODE_X(0111))) != 0 || !is_keep_valid) {
         return failure_set(GFS_ERR_INVAL, "set permissions of %s: %o is not a valid mode",
-                           path != NULL ? path : "", keep > 07777 ? keep : mode);
+                           path != NULL ? path : "", is_keep_valid ? mode : keep);
     }
     Gfs__SetattrRequest msg = GFS__SETATTR_REQUEST__INIT;
     msg.set_mode = true;

@@ -64,10 +64,15 @@ static uint32_t new_mode(const struct inode *inode, const struct ns_setattr_args
     }
     if (args->set_mode) {
         uint32_t mode_x = inode->is_dir || (mode & 0111) != 0 ? args->mode_x : 0;
-        mode = args->mode | mode_x | (mode & (args->mode_keep | ~NS_MODE_MASK));
+        uint32_t dir_keep = inode->is_dir ? args->mode_keep >> 16 : 0; /* GFS_MODE_X */
+        mode = args->mode | mode_x | (mode & (args->mode_keep | dir_keep | ~NS_MODE_MASK));
     }
     bool keeps_setgid = inode->is_dir && args->keeps_dir_setgid;
-    if (is_outsider && !keeps_setgid && (args->set_mode || args->acl_count > 0)) {
+    bool changes_access = args->set_mode;
+    for (size_t i = 0; i < args->acl_count; i++) {
+        changes_access |= (acl_kind(args->acl[i]) & ACL_DEFAULT) == 0;
+    }
+    if (is_outsider && !keeps_setgid && changes_access) {
         mode &= ~NS_MODE_SETGID;
     }
     if (args->rare != NULL && args->rare->target.len > 0 &&
