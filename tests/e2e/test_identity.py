@@ -496,3 +496,18 @@ def test_a_default_acl_leaves_setgid_alone(site):
     subprocess.run(["setpriv", "--reuid=1999", "--regid=1999", "--clear-groups", "setfacl", "-k",
                     path[1:]], cwd=site.files("/"), check=True)
     assert site.json("stat", path)["mode"] == "2770"
+
+
+def test_commands_reach_every_member_and_lock_out_none(site, provider):
+    site.ok("group", "add", group := unique("gone"))
+    site.ok("group", "rm", group)
+    site.login(site.token("admin", "--groups", group), "namesake")
+    site.ok("group", "leave", group, "admin")
+    site.ok("user", "disable", "admin")
+    assert "disabled" in site.run_as("namesake", "ls", "/").err
+    name, _ = site.user("--groups", ",".join(unique("g") for _ in range(31)))
+    site.token(name, "--groups", "")
+    assert "at most 32" in site.fails("group", "join", provider.staff, name).err
+    person = Person(site, provider)
+    site.sign_in(person.token(groups=f"{provider.staff} , {provider.admins}"))
+    assert site.json("user", "ls", person.name)[0]["groups"] == [provider.staff, provider.admins]

@@ -42,7 +42,10 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
         return INVALID("the name of a %s has up to 64 letters, digits and . _ - @ :", noun);
     }
     account_id(edit->id, kind, name);
-    if (has_number ? signin_is_reserved(name) : account_is_built_in(edit->id)) {
+    /* A token may have made a user with the name of the administrators' group. */
+    bool is_ordinary = kind == ACCOUNT_USER && !creates && strcmp(name, AUTH_GROUP_ADMIN) == 0 &&
+                       signin_find_user(step, name, &(struct auth_ids){0});
+    if (has_number ? signin_is_reserved(name) && !is_ordinary : account_is_built_in(edit->id)) {
         return INVALID("the %s %s is reserved, and cannot be changed", noun, name);
     }
     edit->ids = (struct auth_ids){0};
@@ -55,6 +58,10 @@ static enum gfs_err open_account(struct edit *edit, enum account_kind kind, cons
         is_named ? accounts_by_number(step->accounts, kind, edit->ids.uid) : NULL;
     stored = stored != NULL ? stored : accounts_stored(step->accounts, edit->id);
     edit->exists = stored != NULL ? !stored->is_removed : is_named;
+    /* A token may have named a group since its removal. */
+    edit->exists |= kind == ACCOUNT_GROUP && is_named && !edit->exists &&
+                    strcmp(edit->msg->action, "group-leave") == 0 &&
+                    signin_find_member(step, edit->ids.uid) != NULL;
     edit->account = stored != NULL ? *stored : (Gfs__Account)GFS__ACCOUNT__INIT;
     edit->account.id = stored != NULL ? stored->id : edit->id;
     edit->account.is_removed = false;
@@ -251,12 +258,28 @@ static enum gfs_err add_group(struct edit *edit)
     return err == GFS_OK ? save(&group) : err;
 }
 
+/* Whether one more group would get a credential or key of the user refused. */
+static bool lacks_room(const struct signin_step *step, const char *name, uint32_t gid)
+{
+    struct signin_description user;
+    bool lacks = false;
+    signin_describe(step, name, &user);
+    for (size_t i = 0; i < user.count; i++) {
+        const struct auth_ids *ids = &user.variants[i].identity.ids;
+        lacks |= ids->gid_count == AUTH_GIDS_MAX && !auth_has_gid(ids, gid);
+    }
+    return lacks;
+}
+
 static enum gfs_err join_group(struct edit *edit)
 {
     struct edit member = {.step = edit->step};
     const Gfs__Account *user = &member.account;
     const Gfs__AccountSetting setting = account_setting(SETTING_GROUP, edit->account.number, "");
     enum gfs_err err = open_account(&member, ACCOUNT_USER, edit->msg->value, false);
+    if (err == GFS_OK && edit->is_on && lacks_room(edit->step, edit->msg->value, setting.gid)) {
+        return INVALID("a user is in at most %u groups", AUTH_GIDS_MAX);
+    }
     if (err == GFS_OK && accounts_stored(edit->step->accounts, edit->account.id) == NULL) {
         err = save(edit);
     }

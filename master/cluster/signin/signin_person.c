@@ -141,6 +141,9 @@ static json_t *list_of(json_t *claim)
     json_t *list = json_pack("[O]", claim);
     for (const char *at = json_string_value(claim); *at != '\0'; at += strspn(at, ", ")) {
         size_t len = strcspn(at, ",");
+        while (len > 0 && at[len - 1] == ' ' && len < json_string_length(claim)) {
+            len--;
+        }
         need_success(len == json_string_length(claim) ||
                      json_array_append_new(list, json_stringn(at, len)) == 0);
         at += len;
