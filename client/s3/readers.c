@@ -193,7 +193,7 @@ static enum gfs_err load(struct readers *self)
     return self->err != GFS_OK ? self->err : err;
 }
 
-/* By the path, or if that is NULL by the inode. Gateways do not act as root. */
+/* As an object by its path, or if that is NULL by the inode. Gateways do not act as root. */
 static struct answer ask_files(struct readers *self, struct request *request, const char *path,
                                uint64_t inode)
 {
@@ -206,7 +206,7 @@ static struct answer ask_files(struct readers *self, struct request *request, co
     }
     msg.gids = gids;
     msg.is_other = true;
-    msg.uid = caller->uid != 0 ? caller->uid : AUTH_ID_NOBODY;
+    msg.uid = caller->uid != 0 || path == NULL ? caller->uid : AUTH_ID_NOBODY;
     msg.path = (ProtobufCBinaryData){path != NULL ? strlen(path) : 0, (uint8_t *)path};
     msg.inode = inode;
     struct answer answer = {false, "see gfsctl access"};

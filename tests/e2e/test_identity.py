@@ -511,3 +511,14 @@ def test_commands_reach_every_member_and_lock_out_none(site, provider):
     person = Person(site, provider)
     site.sign_in(person.token(groups=f"{provider.staff} , {provider.admins}"))
     assert site.json("user", "ls", person.name)[0]["groups"] == [provider.staff, provider.admins]
+
+
+def test_an_added_user_has_a_private_group(site):
+    site.ok("user", "add", name := unique("eve"))
+    found = site.json("stat", private_file(site, f"{name}:{name}", "600"))
+    assert found["gid"] == found["uid"] == site.json("user", "ls", name)[0]["uid"]
+
+
+def test_a_user_with_the_uid_of_root_reads_its_files(site):
+    (name, _), path = site.user("--uid", "0", "--gids", "7"), private_file(site, "0", "600")
+    assert site.run_as(name, "cat", path).code == 0 and readers(site, path)[name] == (True, False)

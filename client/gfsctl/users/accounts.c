@@ -140,6 +140,14 @@ bool accounts_has_user(const char *name)
     return roster_by_name(&get_known()->roster, ROSTER_USER, name) || getpwnam(name);
 }
 
+bool accounts_has_unnamed_group(const char *name)
+{
+    const struct roster *roster = &get_known()->roster;
+    const struct roster_entry *user = roster_by_name(roster, ROSTER_USER, name);
+    return user != NULL && auth_has_gid(&user->ids, user->ids.uid) &&
+           roster_by_name(roster, ROSTER_GROUP, name) == NULL && getgrnam(name) == NULL;
+}
+
 /* Only an administrator can find out, once the command has connected. */
 static bool is_person(const struct ctl *ctl, const char *name)
 {

@@ -19,6 +19,8 @@ bool accounts_find_local(const char *name, struct auth_ids *ret_ids);
 
 /* In the roster or on this machine. */
 bool accounts_has_user(const char *name);
+/* Whether the user has a private group with the uid as its id, and no group has the user's name. */
+bool accounts_has_unnamed_group(const char *name);
 /* On failure the line was printed, with what to do. */
 enum ctl_exit accounts_find_user(const struct ctl *ctl, const char *name, struct auth_ids *ret_ids);
 enum ctl_exit accounts_find_group(const struct ctl *ctl, const char *name, uint32_t *ret_gid);

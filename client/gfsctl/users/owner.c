@@ -235,8 +235,12 @@ static enum ctl_exit parse_owner(const struct ctl *ctl, uint32_t *ret_uid, uint3
                            ctl->args[0]);
     if (*user)
         result = owner_find_user(ctl, user, ret_uid);
-    if (result == CTL_OK && group && *group)
-        result = owner_find_group(ctl, group, ret_gid);
+    if (result == CTL_OK && group && *group) {
+        bool is_private = strcmp(group, user) == 0 && group[strspn(group, "0123456789")] != '\0' &&
+                          accounts_has_unnamed_group(user);
+        *ret_gid = *ret_uid;
+        result = is_private ? CTL_OK : owner_find_group(ctl, group, ret_gid);
+    }
     if (result == CTL_OK && group && !*group)
         result = find_first_group(ctl, user, ret_gid);
     free(user);
