@@ -208,7 +208,8 @@ static bool add_actions(struct parse *parse, const char *text, const struct stat
     }
     bool is_known = false;
     for (enum iam_action action = IAM_NO_ACTION + 1; action < IAM_ACTION_COUNT; action++) {
-        if (pattern_matches(&pattern, iam_action_name(action), NULL)) {
+        if (pattern_matches(&pattern, iam_action_name(action), NULL) &&
+            (!rules->has_principal || has_prefix(iam_action_name(action), "s3:"))) {
             statement->actions[action] = true;
             is_known = true;
         }

@@ -522,3 +522,12 @@ def test_an_added_user_has_a_private_group(site):
 def test_a_user_with_the_uid_of_root_reads_its_files(site):
     (name, _), path = site.user("--uid", "0", "--gids", "7"), private_file(site, "0", "600")
     assert site.run_as(name, "cat", path).code == 0 and readers(site, path)[name] == (True, False)
+
+
+@pytest.mark.parametrize("action, codes", [
+    ("*", "AccessDenied AccessDenied"), ("iam:Create*", "AccessDenied OK"), ("s3:*", "OK OK")])
+def test_a_deny_binds_an_admin_key(site, action, codes):
+    name, _ = site.user()
+    site.ok("user", "attach", name, site.add_policy(("Deny", action, "*")))
+    iam = site.gateway.client(site.json("s3", "key", "add", name, "--admin"), service="iam")
+    assert [code_of(iam.create_access_key), code_of(iam.list_access_keys)] == codes.split()

@@ -3,10 +3,12 @@
  * clients send no hash of it in a header, so it is verified once the body has arrived.
  * GetAction has the parameters in the query.
  */
+#include <assert.h>
 #include <string.h>
 
 #include "action.h"
 #include "client/s3/auth/s3_auth.h"
+#include "client/s3/bucket/s3_bucket.h"
 #include "s3_iam.h"
 
 #define BODY_MAX_BYTES (64U << 10)
@@ -78,11 +80,23 @@ static const struct action *find_action(const char *name)
     return NULL;
 }
 
+/* An admin key needs no grant, but a Deny of its user binds it. */
+static enum s3_err check_denial(struct request *request, const struct action *action)
+{
+    const char *name = request_printf(request, "iam:%s", action->name);
+    struct access_query query = {.action = IAM_ACTION_COUNT - 1};
+    while (query.action != IAM_NO_ACTION && strcmp(iam_action_name(query.action), name) != 0) {
+        query.action--;
+    }
+    assert(query.action != IAM_NO_ACTION);
+    return access_decide(request, &query).is_forbidden ? S3_ERR_ACCESS_DENIED : S3_OK;
+}
+
 static enum s3_err check_caller(struct request *request, const struct action *action)
 {
     const struct principal *principal = &request->principal;
     if (action->caller == ACTION_ADMIN_KEY && principal->is_admin) {
-        return S3_OK;
+        return check_denial(request, action);
     }
     if (action->caller != ACTION_ANY_KEY && principal->is_temporary) {
         return request_fail(request, S3_ERR_ACCESS_DENIED, "Temporary credentials cannot call %s.",
