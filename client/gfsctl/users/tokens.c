@@ -309,7 +309,9 @@ static enum ctl_exit check_person(const struct ctl *ctl, const char *name)
         const Gfs__CaSubject *subject = issued->credentials[i]->subject;
         is_meant |= has_name(subject, name) && subject->has_uid && subject->uid == user->number;
     }
-    enum ctl_exit result = err == GFS_ERR_UNSUPPORTED ? CTL_OK : ca_report(ctl, err);
+    /* The CA refuses such a caller too, and says what is needed. */
+    bool has_no_accounts = users == NULL && (err == GFS_ERR_UNSUPPORTED || err == GFS_ERR_ACCESS);
+    enum ctl_exit result = has_no_accounts ? CTL_OK : ca_report(ctl, err);
     if (result == CTL_OK && !is_meant) {
         result = ctl_fail(ctl,
                           "%s is a person who signs in (%s); choose another name, or for that "
