@@ -100,3 +100,20 @@ def test_access_agrees_with_reading(site):
                       for one in site.json("access", f"{top}/{name}", user)}
             assert rights["read"] == (site.run_as(user, "cat", f"{top}/{name}").code == 0), (
                 change, name)
+
+
+def test_access_knows_what_no_permission_allows(site):
+    def allowed(path):
+        return [one["right"] for one in site.json("access", path, user) if one["allowed"]]
+
+    (user, _), top = site.user(), home(site)
+    site.ok("chown", "-R", user, top)
+    site.ok("snapshots", "create", top, "s")
+    site.ok("retention", "set", f"{top}/ann/pay", "legal_hold=on")
+    assert "remove" not in allowed("/") and "write" in allowed(f"{top}/ann")
+    assert "remove" not in allowed(f"{top}/ann")
+    for path in "ann/pay", ".snapshots/s/ann/pay":
+        assert allowed(f"{top}/{path}") == ["find", "read", "own"]
+    site.ok("policy", "set", top, "private_snapshots=on")
+    assert allowed(f"{top}/.snapshots/s/ann/pay") == []
+    assert site.run_as(user, "access", f"{top}/.snapshots/s/ann/pay").text.count("yes") == 0

@@ -3,6 +3,7 @@
 
 #include "access.pb-c.h"
 #include "master/core/service/core.h"
+#include "master/fs/retention/retention_module.h"
 #include "master/objects/accounts/accounts_module.h"
 
 #define NAMES_MAX 200U /* of the longest kind, they still fit into a reply */
@@ -16,7 +17,6 @@ static void parse(struct request *request)
                         REQUEST_READS);
     request_add_path_at(request, base, msg->path, GFS__FOLLOW__FOLLOW_PARENTS, NS_ACCESS_STAT,
                         REQUEST_READS);
-    request->flags |= msg->for_report ? REQUEST_READS_SNAPSHOTS : 0;
 }
 
 static enum gfs_err list_names(struct op *op, const struct inode *inode)
@@ -84,6 +84,29 @@ static struct auth_ids without_added(struct auth_ids present, const struct auth_
     return present;
 }
 
+/* Why the permission does not suffice. NULL: it does. */
+static const char *find_obstacle(const struct request *request, const struct ns_resolved *at,
+                                 enum ns_access_mode mode)
+{
+    bool changes = mode == NS_ACCESS_WRITE || mode == NS_ACCESS_REMOVE;
+    if (changes && at->address.enters_snapshots) {
+        return "snapshots are read-only";
+    }
+    if (at->err != GFS_OK) {
+        return mode == NS_ACCESS_WRITE ? NULL : "it does not exist";
+    }
+    if (mode == NS_ACCESS_REMOVE && inode_id(at->inode) == NS_ROOT_INODE) {
+        return "it is the root";
+    }
+    struct inode_attr attr;
+    ns_attr(request->ns, at->inode, &attr);
+    bool is_guarded = changes && (mode == NS_ACCESS_REMOVE || attr.type != INODE_DIR);
+    return is_guarded &&
+                   ns_retention_check(request->ns, at->inode, request->now_ms, false) != GFS_OK
+               ? "a retention or legal hold forbids it"
+               : NULL;
+}
+
 static enum gfs_err apply(struct op *op, struct request *request)
 {
     static const struct {
@@ -125,8 +148,9 @@ static enum gfs_err apply(struct op *op, struct request *request)
         if (problem != NULL && !msg->for_report) {
             rights[i]->why = (char *)problem;
         } else if (ns_access(op->ns, &user, &path->at, modes[i].mode, &denial) == GFS_OK) {
-            if (path->at.err != GFS_OK && modes[i].mode != NS_ACCESS_WRITE) {
-                rights[i]->why = (char *)"it does not exist";
+            const char *obstacle = find_obstacle(request, &path->at, modes[i].mode);
+            if (obstacle != NULL) {
+                rights[i]->why = (char *)obstacle;
                 continue;
             }
             rights[i]->is_allowed = true;
@@ -143,7 +167,7 @@ static enum gfs_err apply(struct op *op, struct request *request)
 }
 
 const struct request_type request_access = {
-    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR,
+    .flags = REQUEST_READ_ONLY | REQUEST_SHOWS_ATTR | REQUEST_READS_SNAPSHOTS,
     .parse = parse,
     .apply = apply,
 };
