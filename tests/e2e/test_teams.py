@@ -170,3 +170,14 @@ def test_only_private_groups_are_left_out_of_the_list(site):
     user, _ = site.user("--groups", group := unique("group"))
     site.ok("user", "add", group)
     assert {one["name"] for one in site.json("group", "ls")} & {user, group} == {group}
+
+
+def test_the_iam_actions_know_whose_key_it_is(site):
+    (admin, _), name = site.user(), unique("new")
+    iam = site.gateway.client(site.json("s3", "key", "add", admin, "--admin"), service="iam")
+    site.token(name, "--groups", unique("team"))
+    key = iam.create_access_key(UserName=name)["AccessKey"]["AccessKeyId"]
+    assert [one["gids"] for one in site.json("s3", "key", "ls") if one["user"] == name] == [
+        site.json("user", "ls", name)[0]["gids"]]
+    assert [code_of(iam.delete_access_key, AccessKeyId=key, UserName=one)
+            for one in (admin, name)] == ["NoSuchEntity", "OK"]

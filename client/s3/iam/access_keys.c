@@ -122,6 +122,19 @@ enum s3_err action_create_access_key(struct request *request, const struct field
     return err;
 }
 
+struct search {
+    const char *id, *user;
+    bool is_found;
+};
+
+static bool look_for_key(void *arg, const struct gfs_s3_key *key)
+{
+    struct search *search = arg;
+    int order = strcmp(key->access_key, search->id);
+    search->is_found = order == 0 && strcmp(key->user, search->user) == 0;
+    return order < 0;
+}
+
 enum s3_err action_delete_access_key(struct request *request, const struct fields *parameters,
                                      FILE *out)
 {
@@ -130,7 +143,15 @@ enum s3_err action_delete_access_key(struct request *request, const struct field
         return request_fail(request, S3_ERR_VALIDATION_ERROR,
                             "AccessKeyId must name another key than the one that signs.");
     }
-    enum s3_err err = action_result(request, gfs_s3_key_remove(request->gateway->fs, admin, id));
+    struct gfs *fs = request->gateway->fs;
+    struct search search = {id, fields_get(parameters, "UserName"), false};
+    enum gfs_err found = GFS_OK;
+    if (search.user != NULL) {
+        found = gfs_s3_keys(fs, admin, NULL, look_for_key, &search);
+        found = found == GFS_OK && !search.is_found ? GFS_ERR_NOT_FOUND : found;
+    }
+    enum s3_err err =
+        action_result(request, found == GFS_OK ? gfs_s3_key_remove(fs, admin, id) : found);
     if (err == S3_OK) {
         key_cache_drop(request->gateway->keys, id);
     }

@@ -286,7 +286,7 @@ static enum gfs_err check_add(struct op *op, struct request *request)
     return GFS_OK;
 }
 
-/* A gateway has no names file, so it gets the ids of the user's newest key. */
+/* A gateway has no names file, so it gets the ids of the user's newest key, or else the listed. */
 static enum gfs_err find_ids(struct op *op, const struct access_key *admin, const char *user,
                              struct auth_ids *ret_ids)
 {
@@ -299,20 +299,18 @@ static enum gfs_err find_ids(struct op *op, const struct access_key *admin, cons
             newest = record;
         }
     }
-    const Gfs__Account *account =
-        accounts_by_name(module_accounts(op->service), ACCOUNT_USER, user);
-    if (newest == NULL && account != NULL) {
-        *ret_ids =
-            (struct auth_ids){.uid = account->number, .gid_count = 1, .gids = {account->gid}};
-        return GFS_OK;
-    }
-    if (newest == NULL && sender(op) != NULL) {
+    const Gfs__CaName *listed = keys->find_name(op->service, user);
+    if (newest == NULL && listed == NULL && sender(op) != NULL) {
         return op_refuse(op, GFS_ERR_INVAL, "the user has no key yet, so the new one needs a uid");
     }
-    *ret_ids = (struct auth_ids){.uid = newest != NULL ? newest->uid : auth_made_up_uid(user)};
-    for (size_t i = 0; newest != NULL && i < newest->n_gids; i++) {
-        if (sender(op) == NULL || auth_allows_gid(&sender(op)->delegation, newest->gids[i])) {
-            ret_ids->gids[ret_ids->gid_count++] = newest->gids[i];
+    const struct auth_ids known =
+        newest != NULL   ? account_holder_of(newest->uid, newest->gids, newest->n_gids).ids
+        : listed != NULL ? account_holder_of(listed->id, listed->gids, listed->n_gids).ids
+                         : (struct auth_ids){.uid = auth_made_up_uid(user)};
+    *ret_ids = (struct auth_ids){.uid = known.uid};
+    for (size_t i = 0; i < known.gid_count; i++) {
+        if (sender(op) == NULL || auth_allows_gid(&sender(op)->delegation, known.gids[i])) {
+            ret_ids->gids[ret_ids->gid_count++] = known.gids[i];
         }
     }
     if (ret_ids->gid_count == 0) {
