@@ -20,6 +20,24 @@ static bool is_marked(const struct tree *tree, const char *name)
     return is_found;
 }
 
+/* The target of an unfinished restore has the same mark as a backup. */
+static bool is_in_backup(const struct tree *tree)
+{
+    char *path = ctl_join(tree->path, "");
+    bool is_found = false;
+    for (char *slash; !is_found && (slash = strrchr(path, '/')) != NULL;) {
+        *slash = '\0';
+        const char *dir = *path != '\0' ? path : "/";
+        char *origin = tree_get_xattr(tree, dir, RUN_ORIGIN_XATTR);
+        char *state = origin != NULL ? tree_get_xattr(tree, dir, RUN_INCOMPLETE_XATTR) : NULL;
+        is_found = origin != NULL && (state == NULL || strcmp(state, RUN_RESTORING) != 0);
+        free(origin);
+        free(state);
+    }
+    free(path);
+    return is_found;
+}
+
 static bool open_source(struct run *run, bool is_local)
 {
     struct tree *source = &run->source;
@@ -32,10 +50,9 @@ static bool open_source(struct run *run, bool is_local)
     }
     run->origin = is_local ? ctl_format("archive:%s:%s", source->head->origin, source->inside)
                            : ctl_format("%s:%s", source->cluster, source->path);
-    run->is_restore =
-        is_local || ctl_has(run->ctl, CTL_OPTION_UPDATE) || is_marked(source, RUN_ORIGIN_XATTR);
-    if (entry_xattr(source->top, RUN_INCOMPLETE_XATTR).len > 0 ||
-        (!is_local && is_marked(source, RUN_INCOMPLETE_XATTR))) {
+    run->is_restore = is_local || ctl_has(run->ctl, CTL_OPTION_UPDATE) || is_in_backup(source);
+    if (is_local ? entry_xattr(source->top, RUN_INCOMPLETE_XATTR).len > 0
+                 : is_marked(source, RUN_INCOMPLETE_XATTR) && is_marked(source, RUN_ORIGIN_XATTR)) {
         (void)ctl_fail(run->ctl,
                        "warning: the last mirror into %s did not finish, so some files may be "
                        "older or missing",

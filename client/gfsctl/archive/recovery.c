@@ -1,6 +1,7 @@
 #include "recovery.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "client/lib/admin/admin.h"
@@ -99,8 +100,40 @@ static bool only_add(struct run *run, const struct run_pair *dir, struct run_pai
     return run->target.store != NULL; /* a cluster need not visit it, but a manifest must list it */
 }
 
-void recovery_check_target(struct run *run)
+static bool is_being_restored(const Gfs__ArchiveEntry *entry)
 {
+    const ProtobufCBinaryData restoring = {strlen(RUN_RESTORING), (uint8_t *)RUN_RESTORING};
+    return entry_is_dir(entry) && entry_xattr(entry, RUN_ORIGIN_XATTR).len > 0 &&
+           entry_compare_bytes(entry_xattr(entry, RUN_INCOMPLETE_XATTR), restoring) == 0;
+}
+
+/* The target may be what the restore still needs, unless it is a copy of the unfinished tree. */
+static bool awaits_restore(const struct run *run, const struct run_pair *pair)
+{
+    if (!is_being_restored(pair->source) || pair->target == NULL ||
+        is_being_restored(pair->target)) {
+        return false;
+    }
+    (void)ctl_fail(run->ctl,
+                   "%s: its backup stays as it is, because a restore into it is unfinished; repeat "
+                   "that, or give it up with gfsctl setfattr -x " RUN_ORIGIN_XATTR " %s",
+                   pair->from, pair->from);
+    return true;
+}
+
+static bool skip_unfinished(struct run *run, const struct run_pair *dir, struct run_pair *pair)
+{
+    if (!awaits_restore(run, pair)) {
+        return true;
+    }
+    run_count(run, TALLY_FAILED, pair->to); /* so nothing is removed */
+    pair->source = NULL;
+    return run->target.store != NULL;
+}
+
+bool recovery_check_target(struct run *run)
+{
+    const struct run_pair tops = run_top(run);
     const ProtobufCBinaryData id = entry_xattr(run->source.top, RUN_RECOVERY_XATTR);
     const Gfs__ArchiveEntry *top = run->target.top;
     const Gfs__ArchiveHead *head = run->target.head;
@@ -111,7 +144,6 @@ void recovery_check_target(struct run *run)
     /* A recovered file may have later contents under its old size and time. */
     run->compares_all |= is_copy && run->previous_ms < run->recovered_ms;
     if (run->only_adds) {
-        const struct run_pair tops = run_top(run);
         recovery_warn(run->ctl, run->target.path);
         run_keep_target_attrs(&tops);
         run->filter = only_add;
@@ -120,7 +152,11 @@ void recovery_check_target(struct run *run)
         run->deletes = false;
         entry_free(run->accounts); /* a new user may have the id of a lost one */
         run->accounts = head != NULL && head->accounts != NULL ? entry_clone(head->accounts) : NULL;
+    } else if (is_copy && !run->is_restore && !ctl_has(run->ctl, CTL_OPTION_OVERWRITE)) {
+        run->filter = skip_unfinished;
+        return !awaits_restore(run, &tops);
     }
+    return true;
 }
 
 bool recovery_keeps_target(const struct run *run)

@@ -18,8 +18,9 @@ void recovery_warn(const struct ctl *ctl, const char *target);
  * failure. */
 bool recovery_load(struct run *run);
 /* If the open target is older than that recovery, the run only adds to it. If it is older than a
- * finished one, the run compares all contents. */
-void recovery_check_target(struct run *run);
+ * finished one, the run compares all contents. It leaves out each directory whose restore is
+ * unfinished. False: that is the top, and it has said so. */
+bool recovery_check_target(struct run *run);
 /* That, or --update: the keys and limits that the target has may be the newer ones. */
 bool recovery_keeps_target(const struct run *run);
 

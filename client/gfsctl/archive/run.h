@@ -9,6 +9,7 @@
 /* On the top directory of a backup in a cluster: its origin, and that a run has not ended. */
 #define RUN_ORIGIN_XATTR     "trusted.gfs.backup"
 #define RUN_INCOMPLETE_XATTR "trusted.gfs.backup-incomplete"
+#define RUN_RESTORING        "restore" /* its value if that run is a restore */
 /* On that of any copy: the unfinished recovery during which it was made. */
 #define RUN_RECOVERY_XATTR "trusted.gfs.backup-recovery"
 

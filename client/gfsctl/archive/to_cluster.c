@@ -285,8 +285,8 @@ static bool check_target(struct run *run)
         run->filter = keep_newer;
     }
     free(had_origin);
+    may_change = may_change && recovery_check_target(run);
     if (may_change) {
-        recovery_check_target(run);
         const struct run_pair top = run_top(run);
         buckets_keep_settings(run, &top);
         permissions_keep(run, &top);
@@ -302,7 +302,8 @@ static void mark_top(struct run *run, bool is_end)
     Gfs__ArchiveEntry *wanted = run->source.top;
     entry_set_xattr(wanted, RUN_ORIGIN_XATTR, is_complete && run->is_restore ? NULL : run->origin,
                     strlen(run->origin));
-    entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : "1", 1);
+    const char *state = run->is_restore ? RUN_RESTORING : "1";
+    entry_set_xattr(wanted, RUN_INCOMPLETE_XATTR, is_complete ? NULL : state, strlen(state));
     entry_set_xattr(wanted, MARKS_XATTR, NULL, 0);
     if (run->has_marks || (is_complete && !run->is_restore && !run->keeps_unmarked)) {
         marks_set_moment(wanted, is_end ? run->as_of_ms : run->previous_ms);

@@ -267,10 +267,7 @@ static bool open_target(struct run *run)
     is_done = is_done && cipher_prepare_target(run, is_new);
     if (is_done && !is_new) {
         is_done = tree_read_head(target) && run_check_target(run, target->head->origin) &&
-                  check_not_dated(run);
-    }
-    if (is_done && !is_new) {
-        recovery_check_target(run);
+                  check_not_dated(run) && recovery_check_target(run);
     }
     free(data);
     return is_done;

@@ -197,18 +197,22 @@ Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t i
     return entry;
 }
 
+char *tree_get_xattr(const struct tree *tree, const char *path, const char *name)
+{
+    char *value = NULL;
+    enum gfs_err err = gfs_getxattr_at(tree->ctl->fs, 0, path, name, &value, &(size_t){0}, NULL);
+    char *text = err == GFS_OK ? ctl_format("%s", value) : NULL;
+    gfs_free(value);
+    return text;
+}
+
 char *tree_find_xattr(const struct tree *tree, const char *name)
 {
-    char *path = ctl_join(tree->path, "");
-    char *value = NULL, *text = NULL;
+    char *path = ctl_join(tree->path, ""), *text = NULL;
     for (char *slash; text == NULL && (slash = strrchr(path, '/')) != NULL;) {
         *slash = '\0';
-        if (gfs_getxattr_at(tree->ctl->fs, 0, *path ? path : "/", name, &value, &(size_t){0},
-                            NULL) == GFS_OK) {
-            text = ctl_format("%s", value);
-        }
+        text = tree_get_xattr(tree, *path ? path : "/", name);
     }
-    gfs_free(value);
     free(path);
     return text;
 }

@@ -71,8 +71,9 @@ bool tree_add_changes(struct tree *tree, uint64_t dir, uint64_t until_inode,
 Gfs__ArchiveEntry *tree_find(struct tree *tree, uint64_t inode, char **ret_path);
 /* REQUIRES: a cluster. */
 Gfs__ArchiveEntry *tree_describe(struct tree *tree, const char *path, uint64_t inode);
-/* The attribute of the top or the nearest directory above that has it, as text on the heap. NULL:
- * there is none. REQUIRES: a cluster. */
+/* An attribute as text on the heap. NULL: there is none. REQUIRES: a cluster. */
+char *tree_get_xattr(const struct tree *tree, const char *path, const char *name);
+/* That of the top, or of the nearest directory above that has it. */
 char *tree_find_xattr(const struct tree *tree, const char *name);
 /* True also after a failure. */
 bool tree_has_entries(struct tree *tree, const char *path, const Gfs__ArchiveEntry *dir);

@@ -1,0 +1,49 @@
+"""Routine backups and mistyped commands do not cost the last good copy of a file."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from archives import Route
+from test_archive import DATA, local, route, sites  # noqa: F401
+from waiting import SLOW, wait_until
+
+
+@pytest.fixture
+def site(no_credentials, make_cluster, folder):
+    """A cluster, and its archive in `site.dir` with a copy of an earlier day."""
+    cluster = make_cluster(servers=1, master_options=["--goal", "1"])
+    cluster.dir = Path(folder, "site")
+    cluster.backup = ("backup", "--archive", "--keep", "1", cluster.dir)
+    cluster.ok("mkdir", "/d")
+    cluster.put_bytes(DATA, "/d/f")
+    cluster.ok(*cluster.backup)
+    cluster.old = next(cluster.dir.glob("0*")).rename(cluster.dir / "000001-2001-01-01")
+    return cluster
+
+
+@pytest.mark.parametrize("below", ["", "/d"])
+def test_a_backup_spares_what_an_unfinished_restore_needs(route, below):  # noqa: F811
+    a, top = route.a, route.top
+    restored, source = top + below, f"{top}-source"
+    a.fs.mkdir(f"{top}/d")
+    for name in ("f", "g"):
+        a.fs.write(f"{top}/d/{name}", b"good")
+    route.copy()
+    a.ok("mirror", "-a", f"gfs:{restored}", f"gfs:{source}")
+    a.ok("rm", f"{top}/d/f")
+    a.fs.mkdir(f"{top}/d/f")
+    assert "use --delete" in a.fails("mirror", "-a", "--force", f"gfs:{source}",
+                                     f"gfs:{restored}").err
+    a.fs.write(f"{top}/d/g", b"bad")
+    for _ in range(2):
+        done = a.ctl(*route.command, "--delete")
+        assert done.code == 1 and "a restore into it is unfinished" in done.err, done
+    route.restore()
+    assert route.b.fs.read(f"{top}/d/f") == route.b.fs.read(f"{top}/d/g") == b"good"
+    a.ok("setfattr", "-x", "trusted.gfs.backup", restored)
+    for _ in range(2):
+        route.copy("--delete")
+    assert route.b.fs.read(f"{top}/d/g") == b"bad"
