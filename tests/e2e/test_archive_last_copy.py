@@ -47,3 +47,14 @@ def test_a_backup_spares_what_an_unfinished_restore_needs(route, below):  # noqa
     for _ in range(2):
         route.copy("--delete")
     assert route.b.fs.read(f"{top}/d/g") == b"bad"
+
+
+def test_swapped_operands_do_not_hide_a_directory_of_the_archive(sites, folder):  # noqa: F811
+    sealed = Route(sites, folder, False, True)
+    a, top = sealed.a, sealed.top
+    a.fs.mkdir(f"{top}/d")
+    a.fs.write(f"{top}/d/f", b"good")
+    a.ok(*sealed.command)
+    swapped = ("mirror", "-a", "--force", *sealed.secret, f"gfs:{top}/d", sealed.local / "d")
+    assert "inside an archive" in a.fails(*swapped).err
+    assert os.listdir(sealed.local) == [".gfs-archive"]

@@ -208,8 +208,19 @@ static void visit_dir(struct backup *backup, const struct run_pair *dir)
 
 /* ---- the beginning and the end ---- */
 
+/* An archive inside another would hide that one's directory from a restore. */
 static bool is_unused(const struct tree *target)
 {
+    struct tree outer = {.path = target->path};
+    bool is_nested = tree_find_store(&outer) && *outer.inside != '\0';
+    tree_close(&outer);
+    if (is_nested) {
+        (void)ctl_fail(target->ctl,
+                       "%s: is inside an archive; check the order of the operands, or choose an "
+                       "empty directory outside it",
+                       target->path);
+        return false;
+    }
     DIR *dir = opendir(target->path);
     if (dir == NULL) {
         return errno == ENOENT || data_give_up(target->ctl, target->path);
