@@ -58,3 +58,17 @@ def test_swapped_operands_do_not_hide_a_directory_of_the_archive(sites, folder):
     swapped = ("mirror", "-a", "--force", *sealed.secret, f"gfs:{top}/d", sealed.local / "d")
     assert "inside an archive" in a.fails(*swapped).err
     assert os.listdir(sealed.local) == [".gfs-archive"]
+
+
+def test_a_damaged_key_file_is_replaced_by_its_copy(sites, folder):  # noqa: F811
+    sealed = Route(sites, folder, False, True)
+    sealed.a.fs.write(f"{sealed.top}/f", b"good")
+    sealed.a.ok(*sealed.command)
+    key = sealed.local / ".gfs-archive/key"
+    intact = key.read_bytes()
+    for damaged in (b"", bytes([intact[0] ^ 1]) + intact[1:]):
+        key.write_bytes(damaged)
+        sealed.restore()
+        sealed.check()
+        assert "the copy is used" in sealed.a.ok(*sealed.command).err
+        assert key.read_bytes() == intact

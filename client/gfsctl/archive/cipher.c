@@ -8,7 +8,8 @@
 #include "common/process/process.h"
 #include "common/seal/seal.h"
 
-#define KEY_NAME "key"
+#define KEY_NAME  "key"
+#define COPY_NAME "key.copy"
 #define NEW_ARCHIVE_ADVICE \
     "back up into a new directory with --passphrase-file, or add --unencrypted"
 
@@ -38,42 +39,84 @@ static bool refuse(const struct tree *tree, const char *why)
     return warn_or_refuse(tree, false, why);
 }
 
-bool cipher_open(struct tree *archive)
+/* False: errno. EBADMSG: it is too short. */
+static bool read_key(const struct tree *archive, const char *name, struct key_file *ret_file)
 {
-    struct key_file file;
-    uint8_t salt[sizeof file.salt];
-    char *path = ctl_join(archive->store, KEY_NAME);
+    char *path = ctl_join(archive->store, name);
     FILE *stream = fopen(path, "re");
-    int error = errno;
-    free(path);
-    if (stream == NULL) {
-        return error == ENOENT || refuse(archive, strerror(error));
+    int error = stream != NULL ? EBADMSG : errno;
+    bool is_whole = stream != NULL && fread(ret_file, sizeof *ret_file, 1, stream) == 1;
+    if (stream != NULL) {
+        (void)fclose(stream);
     }
-    bool is_whole = fread(&file, sizeof file, 1, stream) == 1;
-    (void)fclose(stream);
-    if (!is_whole) {
-        return refuse(archive, "its key file is damaged; restore from another copy");
+    free(path);
+    errno = error;
+    return is_whole;
+}
+
+static bool unlock(struct tree *archive, const struct key_file *file)
+{
+    uint8_t salt[sizeof file->salt];
+    seal_free(archive->seal);
+    derive(archive, file);
+    return seal_open(archive->seal, &KEY_PLACE, file->check, sizeof file->check, salt) == GFS_OK;
+}
+
+static bool open_key(struct tree *archive, struct key_file *ret_file)
+{
+    struct key_file copy;
+    bool has_key = read_key(archive, KEY_NAME, ret_file);
+    int error = errno;
+    bool has_copy = read_key(archive, COPY_NAME, &copy);
+    if (!has_key && !has_copy) {
+        return error == ENOENT ||
+               refuse(archive, error == EBADMSG
+                                   ? "its key file is damaged; restore from another copy"
+                                   : strerror(error));
     }
     if (archive->passphrase == NULL) {
         return refuse(archive, "is encrypted; give --passphrase-file");
     }
-    derive(archive, &file);
-    return seal_open(archive->seal, &KEY_PLACE, file.check, sizeof file.check, salt) == GFS_OK ||
-           refuse(archive, "wrong passphrase");
+    if (has_key && unlock(archive, ret_file)) {
+        return true;
+    }
+    if (!has_copy || !unlock(archive, &copy)) {
+        return refuse(archive, "wrong passphrase");
+    }
+    *ret_file = copy;
+    return warn_or_refuse(archive, true,
+                          "its key file is damaged, so the copy is used; check the disk");
 }
 
-static bool create_key(struct tree *archive, bool is_dry)
+bool cipher_open(struct tree *archive)
+{
+    return open_key(archive, &(struct key_file){0});
+}
+
+/* Each run replaces both files, so the hard-linked copies of an archive do not share them. */
+static bool write_key(const struct run *run, const struct key_file *file)
+{
+    static const char *const NAMES[] = {KEY_NAME, COPY_NAME};
+    bool is_done = true;
+    for (size_t i = 0; is_done && !run->is_dry && i < sizeof NAMES / sizeof *NAMES; i++) {
+        char *path = ctl_join(run->target.store, NAMES[i]);
+        /* A full disk must not stop a run that would make space. */
+        is_done = whole_file_replace(path, 0600, file, sizeof *file) ||
+                  (errno == ENOSPC && manifest_exists(run->target.store)) ||
+                  data_give_up(run->ctl, path);
+        free(path);
+    }
+    return is_done;
+}
+
+static bool create_key(struct run *run)
 {
     struct key_file file;
     uuid_make(file.salt);
-    derive(archive, &file);
-    memory_check(seal_close(archive->seal, &KEY_PLACE, file.salt, sizeof file.salt, file.check) ==
-                 GFS_OK);
-    char *path = ctl_join(archive->store, KEY_NAME);
-    bool is_done = is_dry || whole_file_replace(path, 0600, &file, sizeof file) ||
-                   data_give_up(archive->ctl, path);
-    free(path);
-    return is_done;
+    derive(&run->target, &file);
+    memory_check(seal_close(run->target.seal, &KEY_PLACE, file.salt, sizeof file.salt,
+                            file.check) == GFS_OK);
+    return write_key(run, &file);
 }
 
 enum coverage { COVERS_NONE, COVERS_SOME, COVERS_ALL };
@@ -108,17 +151,21 @@ bool cipher_prepare_target(struct run *run, bool is_new)
 {
     struct tree *target = &run->target;
     enum coverage coverage = COVERS_NONE;
-    if (!cipher_open(target)) {
+    struct key_file file;
+    if (!open_key(target, &file)) {
         return false;
     }
-    if (target->seal != NULL || ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
+    if (target->seal != NULL) {
+        return write_key(run, &file);
+    }
+    if (ctl_has(run->ctl, CTL_OPTION_UNENCRYPTED)) {
         return true;
     }
     if (!find_coverage(&run->source, &coverage)) {
         return false;
     }
     if (is_new && target->passphrase != NULL && coverage != COVERS_NONE) {
-        return create_key(target, run->is_dry);
+        return create_key(run);
     }
     if (coverage != COVERS_ALL) {
         return true;
