@@ -72,3 +72,29 @@ def test_a_damaged_key_file_is_replaced_by_its_copy(sites, folder):  # noqa: F81
         sealed.check()
         assert "the copy is used" in sealed.a.ok(*sealed.command).err
         assert key.read_bytes() == intact
+
+
+def test_a_repeated_restore_keeps_a_new_file_with_an_old_time(local):  # noqa: F811
+    a, b, top = local.a, local.b, local.top
+    for name in ("damaged", "replaced"):
+        a.fs.write(f"{top}/{name}", b"old")
+    a.ok(*local.command)
+    Path(local.local, "damaged").chmod(0o600)
+    Path(local.local, "damaged").write_bytes(b"bad")
+    restore = ("mirror", "-a", local.local, f"gfs:{top}")
+    b.fails(*restore)
+    b.fs.write(f"{top}/replaced", b"new work")
+    b.fs.utime(f"{top}/replaced", ns=(0, 0))
+    assert "replaced: kept" in b.ctl(*restore).err
+    assert b.fs.read(f"{top}/replaced") == b"new work"
+
+
+def test_a_restore_does_not_open_a_hard_link_outside(local):  # noqa: F811
+    a, top = local.a, local.top
+    a.fs.write(f"{top}/f", b"secret", permissions=0o644)
+    a.ok(*local.command)
+    a.ok("chmod", "600", f"{top}/f")
+    a.fs.link(f"{top}/f", f"{top}-outside")
+    a.ok("mirror", "-a", "--force", "--delete", local.local, f"gfs:{top}")
+    modes = [a.fs.lstat(path).st_mode & 0o777 for path in (f"{top}/f", f"{top}-outside")]
+    assert modes == [0o644, 0o600]

@@ -7,6 +7,7 @@
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "accounts.h"
 #include "cipher.h"
@@ -74,6 +75,9 @@ static void visit_file(struct walk *walk, const struct place *place)
     }
     if (target != NULL && target->has_links) {
         job.place.is_shared = seen_before(&walk->targets, &target->inode, sizeof target->inode);
+        /* The old permissions may rely on a closed directory, which another name is not in. */
+        job.place.is_shared |= run_restores_in_place(run) && run->update == NULL &&
+                               permissions_admit_more(source, target);
     }
     jobs_add(run->tally.jobs, memcpy(ctl_alloc(sizeof job), &job, sizeof job));
 }
@@ -248,7 +252,8 @@ static bool keep_newer(struct run *run, const struct run_pair *dir, struct run_p
     const Gfs__ArchiveEntry *source = pair->source, *target = pair->target;
     bool is_at_stake =
         target != NULL && (source != NULL ? !entry_looks_same(source, target) : run->deletes);
-    if (!is_at_stake || target->attrs->mtime_ms <= run->as_of_ms) {
+    /* cp -p and rsync give a new file an old mtime. */
+    if (!is_at_stake || MAX(target->attrs->mtime_ms, target->ctime_ms) <= run->as_of_ms) {
         return true;
     }
     (void)ctl_fail(run->ctl, "%s: kept, because it is newer than the backup; --force discards it",
