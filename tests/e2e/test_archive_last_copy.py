@@ -98,3 +98,17 @@ def test_a_restore_does_not_open_a_hard_link_outside(local):  # noqa: F811
     a.ok("mirror", "-a", "--force", "--delete", local.local, f"gfs:{top}")
     modes = [a.fs.lstat(path).st_mode & 0o777 for path in (f"{top}/f", f"{top}-outside")]
     assert modes == [0o644, 0o600]
+
+
+def test_a_restored_schedule_begins_with_the_restored_files(site):
+    site.ok("mkdir", "/d/e")
+    site.put_bytes(DATA[:300_000], "/d/e/f")
+    site.ok("rm", "/d/f")
+    for path in ("/d", "/d/e"):
+        site.ok("policy", "set", path, "snapshots=1w")
+    site.ok(*site.backup)
+    site.ok("mirror", "-a", "--bwlimit", "150K", site.dir / "current/d", "gfs:/r")
+    for path, file in ("/r", "e/f"), ("/r/e", "f"):
+        wait_until(lambda: site.json("snapshots", "list", path), "the first is taken")
+        [first] = site.json("snapshots", "list", path)
+        assert site.get_bytes(f"{first['path']}/{file}") == DATA[:300_000]

@@ -151,7 +151,7 @@ bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_
         bool is_quota = number == NUMBER_QUOTA_BYTES || number == NUMBER_QUOTA_FILES;
         const Gfs__PolicyChange *wanted = find(dir->source, number);
         const Gfs__PolicyChange *now = find(dir->target, number);
-        if (is_quota && !with_quotas) {
+        if ((is_quota && !with_quotas) || (number == NUMBER_SNAPSHOTS && now == NULL)) {
             wanted = NULL;
         }
         if (wanted == NULL && now != NULL) {
@@ -165,4 +165,14 @@ bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_
         }
     }
     return count == 0 || data_check(ctl, gfs_policy_set(ctl->fs, dir->to, changes, count, true));
+}
+
+bool policies_start_schedule(const struct ctl *ctl, const struct run_pair *dir)
+{
+    const Gfs__PolicyChange *wanted = find(dir->source, NUMBER_SNAPSHOTS);
+    if (wanted == NULL || find(dir->target, NUMBER_SNAPSHOTS) != NULL) {
+        return true;
+    }
+    const struct gfs_policy_change change = {.key = "snapshots", .value = wanted->value};
+    return data_check(ctl, gfs_policy_set(ctl->fs, dir->to, &change, 1, true));
 }

@@ -51,5 +51,7 @@ bool policies_merge(const struct run_pair *dir);
 void policies_keep_own(const struct run_pair *dir);
 /* Gives the target the source's, even if its cluster cannot meet them now. Prints the failure. */
 bool policies_copy(const struct ctl *ctl, const struct run_pair *dir, bool with_quotas);
+/* That leaves out a new schedule, whose first snapshot must wait until the directory is filled. */
+bool policies_start_schedule(const struct ctl *ctl, const struct run_pair *dir);
 
 #endif

@@ -173,8 +173,11 @@ static bool visit_dir(struct walk *walk, const struct run_pair *dir, uint64_t pa
         policies_copy(ctl, dir, true) && (is_same || buckets_set_dir_attrs(run, dir, attr.inode));
     uint64_t changes = run_changes(run);
     visit_entries(walk, dir, attr.inode);
-    return is_done && (changes == run_changes(run) || ctl_is_over(ctl) ||
-                       buckets_set_dir_attrs(run, dir, attr.inode));
+    if (!is_done || ctl_is_over(ctl)) {
+        return is_done;
+    }
+    return (changes == run_changes(run) || buckets_set_dir_attrs(run, dir, attr.inode)) &&
+           policies_start_schedule(ctl, dir);
 }
 
 static void visit(struct walk *walk, struct run_pair *pair, uint64_t dir)
@@ -333,7 +336,8 @@ static bool set_top(struct run *run, bool is_end)
     }
     bool has_quotas = is_end || run->update != NULL || top.target->inode != TREE_ROOT_INODE;
     return policies_copy(run->target.ctl, &top, has_quotas) &&
-           buckets_set_dir_attrs(run, &top, top.target->inode);
+           buckets_set_dir_attrs(run, &top, top.target->inode) &&
+           (!is_end || policies_start_schedule(run->target.ctl, &top));
 }
 
 static bool begin(struct walk *walk)
