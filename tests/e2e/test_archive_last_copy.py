@@ -112,3 +112,11 @@ def test_a_restored_schedule_begins_with_the_restored_files(site):
         wait_until(lambda: site.json("snapshots", "list", path), "the first is taken")
         [first] = site.json("snapshots", "list", path)
         assert site.get_bytes(f"{first['path']}/{file}") == DATA[:300_000]
+
+
+def test_a_plain_mirror_does_not_take_a_backup_for_ordinary_files(site):
+    assert "has an archive" in site.fails("mirror", "--delete", "gfs:/d", site.dir).err
+    for source in (site.dir, site.dir / "current/d"):
+        assert "with --archive" in site.fails("mirror", "--delete", source, "gfs:/d").err
+        for _ in range(2):
+            assert "warning" in site.ok("mirror", "--delete", source, f"gfs:/{source.name}-2").err

@@ -110,12 +110,12 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
     struct ctl mirror = *ctl;
     mirror.options[CTL_OPTION_DELETE] = true;
     mirror.go_on = CTL_GO_ON_TREE;
-    char *current = ctl_join(dir, HISTORY_CURRENT), *partial = ctl_join(dir, PARTIAL);
+    char *current = ctl_join(dir, ARCHIVE_CURRENT), *partial = ctl_join(dir, PARTIAL);
     enum ctl_exit result = CTL_OK;
     if (archive_contains(current)) {
         result = ctl_fail(ctl,
                           "%s is an archive, or inside one; to go on with that archive, move it to "
-                          "NEW/" HISTORY_CURRENT " and name NEW",
+                          "NEW/" ARCHIVE_CURRENT " and name NEW",
                           dir);
     } else if (!remove_tree(partial)) {
         result = ctl_fail(ctl, "cannot delete %s", partial);

@@ -4,8 +4,6 @@
 
 #include "client/gfsctl/core/core.h"
 
-#define HISTORY_CURRENT "current"
-
 /* Updates the archive as the options of ctl say, and copies it once a day. Without --keep it
  * deletes no copy, so a run by hand cannot shorten a scheduled history. Prints its errors. */
 enum ctl_exit history_run(const struct ctl *ctl, const char *dir);

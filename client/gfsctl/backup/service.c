@@ -18,6 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "client/gfsctl/archive/archive.h"
 #include "client/lib/admin/admin.h"
 #include "common/base/base.h"
 #include "common/enrolment/enrolment.h"
@@ -181,7 +182,7 @@ static enum ctl_exit update_archive(struct service *service)
     if (service->archive[0] == '\0') {
         return ctl_fail(&service->ctl, BACKUP_ARCHIVE_CONFIG " names no dir");
     }
-    char *current = ctl_join(service->archive, HISTORY_CURRENT);
+    char *current = ctl_join(service->archive, ARCHIVE_CURRENT);
     enum ctl_exit result =
         access(current, F_OK) == 0
             ? run_scheduled(service, service->archive)
@@ -394,7 +395,7 @@ enum ctl_exit backup_service_schedule(const struct ctl *ctl, const char *dir)
                              "run; start it with gfsctl join --install");
     }
     if (!ctl->json) {
-        printf("This machine updates %s/" HISTORY_CURRENT " every day.\n", OUT_SAFE(dir));
+        printf("This machine updates %s/" ARCHIVE_CURRENT " every day.\n", OUT_SAFE(dir));
     }
     return CTL_OK;
 }

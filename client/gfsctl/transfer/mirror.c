@@ -76,6 +76,15 @@ static bool is_archive(const struct side *side, const char *dir)
     return is_there;
 }
 
+/* As is_archive, but true also for the directory of gfsctl backup --archive. */
+static bool holds_archive(const struct side *side, const char *dir)
+{
+    char *current = ctl_join(dir, ARCHIVE_CURRENT);
+    bool is_there = is_archive(side, dir) || is_archive(side, current);
+    free(current);
+    return is_there;
+}
+
 /* Two lists of addresses may lead to one cluster. */
 static bool is_one_cluster(struct gfs *fs, struct gfs *other)
 {
@@ -103,16 +112,24 @@ static enum ctl_exit check_plain(const struct copies *copies, const char *from, 
         !is_archive(&copies->from, from)) {
         return ctl_fail(ctl, "%s: is an archive; update it with --archive", to);
     }
+    if (copies->to.ops == &side_local && copies->deletes && holds_archive(&copies->to, to) &&
+        !holds_archive(&copies->from, from)) {
+        return ctl_fail(ctl, "%s: has an archive; update it with gfsctl backup --archive", to);
+    }
     if (copies->to.ops == &side_local && archive_contains(to)) {
         return ctl_fail(ctl, "%s: is inside an archive, which only --archive may change", to);
     }
-    if (copies->from.ops == &side_local && is_archive(&copies->from, from)) {
+    bool is_inside = copies->from.ops == &side_local && archive_contains(from);
+    if (is_inside || (copies->from.ops == &side_local && holds_archive(&copies->from, from))) {
         struct side_entry target;
         if (copies->to.ops->look(&copies->to, to, &target) != CTL_OK) {
             return CTL_FAILED;
         }
+        /* An archive shows its directories with this mode, so an earlier plain copy has it too. */
+        bool is_plain_copy =
+            is_inside ? (target.mode & ACCESSPERMS) == S_IRWXU : holds_archive(&copies->to, to);
         if (copies->deletes && target.kind == SIDE_DIR && merge_has_entries(&copies->to, to) &&
-            !is_archive(&copies->to, to)) {
+            !is_plain_copy) {
             return ctl_fail(ctl, "%s: is an archive; restore it with --archive", from);
         }
         (void)ctl_fail(ctl, "warning: %s is an archive, and only --archive restores it", from);
