@@ -114,6 +114,28 @@ def test_a_restored_schedule_begins_with_the_restored_files(site):
         assert site.get_bytes(f"{first['path']}/{file}") == DATA[:300_000]
 
 
+def test_a_dated_copy_stays_while_it_is_restored(site):
+    with site.popen("mirror", "-a", "--bwlimit", "1K", site.old / "d", "gfs:/r") as restore:
+        try:
+            wait_until(lambda: site.ctl("stat", "/r").code == 0, "the restore has begun")
+            assert "is in use" in site.ok(*site.backup).err and site.old.exists()
+        finally:
+            restore.kill()
+    site.ok(*site.backup)
+    assert not site.old.exists()
+
+
+def test_a_file_that_cannot_be_copied_does_not_end_the_history(site):
+    site.put_bytes(b"today", "/new")
+    site.put_bytes(b"", "/sparse")
+    site.ok("truncate", "1T", "/sparse")
+    limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 2048; exec "$@"', "sh"]
+    done = subprocess.run([*limited, *site.ctl_argv(*site.backup)], capture_output=True,
+                          timeout=60 * SLOW)
+    assert done.returncode == 1 and site.old.exists(), done
+    assert [path.read_bytes() for path in site.dir.glob("000002-*/new")] == [b"today"]
+
+
 def test_a_plain_mirror_does_not_take_a_backup_for_ordinary_files(site):
     assert "has an archive" in site.fails("mirror", "--delete", "gfs:/d", site.dir).err
     for source in (site.dir, site.dir / "current/d"):

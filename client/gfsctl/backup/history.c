@@ -73,7 +73,7 @@ static bool add_copy(const struct ctl *ctl, const char *dir, int dir_fd, const c
                       renameat(dir_fd, PARTIAL, dir_fd, name) == 0 && syncfs(dir_fd) == 0);
 }
 
-static bool prune(const char *dir, const char *partial, uint64_t keep)
+static bool prune(const struct ctl *ctl, const char *dir, const char *partial, uint64_t keep)
 {
     struct series copies;
     if (!series_load(dir, DATE_PATTERN, &copies)) {
@@ -81,7 +81,18 @@ static bool prune(const char *dir, const char *partial, uint64_t keep)
     }
     bool is_done = true;
     for (size_t i = 0; is_done && copies.count - i > keep; i++) {
-        is_done = rename(copies.paths[i], partial) == 0 && remove_tree(partial);
+        /* A restore holds this lock on the copy that it reads. */
+        char *store = ctl_join(copies.paths[i], ARCHIVE_DIR);
+        int fd = open(store, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+            ctl_fail(ctl, "note: %s is in use, so it stays", copies.paths[i]);
+        } else {
+            is_done = rename(copies.paths[i], partial) == 0 && remove_tree(partial);
+        }
+        if (fd >= 0) {
+            close(fd);
+        }
+        free(store);
     }
     series_release(&copies);
     return is_done;
@@ -105,6 +116,16 @@ static enum ctl_exit mirror_to(const struct ctl *mirror, const char *current, in
     return result;
 }
 
+/* It changes whenever a run reaches its end. 0: there is none. */
+static ino_t manifest_inode(const char *current)
+{
+    struct stat st;
+    char *path = ctl_join(current, ARCHIVE_DIR "/" MANIFEST_NAME);
+    ino_t inode = stat(path, &st) == 0 ? st.st_ino : 0;
+    free(path);
+    return inode;
+}
+
 static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, uint64_t keep)
 {
     struct ctl mirror = *ctl;
@@ -112,6 +133,7 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
     mirror.go_on = CTL_GO_ON_TREE;
     char *current = ctl_join(dir, ARCHIVE_CURRENT), *partial = ctl_join(dir, PARTIAL);
     enum ctl_exit result = CTL_OK;
+    ino_t before = manifest_inode(current);
     if (archive_contains(current)) {
         result = ctl_fail(ctl,
                           "%s is an archive, or inside one; to go on with that archive, move it to "
@@ -122,10 +144,13 @@ static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, 
     } else {
         result = mirror_to(&mirror, current, dir_fd);
     }
-    /* Only a complete run has shown that the archive is this cluster's. */
-    if (result == CTL_OK && ((keep > 0 && !add_copy(ctl, dir, dir_fd, current, partial)) ||
-                             !prune(dir, partial, keep))) {
-        result = ctl_fail(ctl, "%s is complete, but its copies are not%s", current,
+    /* A file that cannot be copied does not end the history of the others, but an old copy may have
+     * its last good version. */
+    bool has_ended =
+        result == CTL_OK || (manifest_inode(current) != before && !interrupt_pending());
+    if ((has_ended && keep > 0 && !add_copy(ctl, dir, dir_fd, current, partial)) ||
+        (result == CTL_OK && !prune(ctl, dir, partial, keep))) {
+        result = ctl_fail(ctl, "%s is updated, but its copies are not%s", current,
                           history_count(dir) == 0
                               ? "; on a file system without hard links, pass --keep 0"
                               : "");
