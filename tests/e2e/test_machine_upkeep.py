@@ -440,6 +440,8 @@ def test_the_archive_is_scheduled_with_its_history(node):
         report = json.loads(node.attempt("gfsctl --json status").stdout)
         return "archive_failing" in [problem["check"] for problem in report["problems"]]
     wait_until(is_reported, "status warns")
+    node.run("gfsctl mirror --archive gfs:/restored one-directory")
+    assert is_reported()
     (node.folder / "unmounted").rename(folder)
     node.run("gfsctl backup --archive --daily site")
     assert not is_reported()

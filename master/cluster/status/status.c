@@ -224,6 +224,9 @@ static enum gfs_err apply_backup_done(struct op *op, struct request *request)
     } else if (msg->kind == GFS__BACKUP_KIND__BACKUP_SCHEDULED_ARCHIVE) {
         info.kind = GFS__BACKUP_KIND__BACKUP_ARCHIVE;
         info.next_s = msg->next_s;
+    } else if (msg->kind == GFS__BACKUP_KIND__BACKUP_ARCHIVE && strcmp(msg->path, "/") != 0 &&
+               (last.next_s != 0 || last.failed_s != 0)) {
+        return GFS_OK; /* an archive of one directory must not hide the state of the schedule */
     }
     if ((unsigned)info.kind >= BACKUP_KINDS || strlen(msg->path) > GFS_PATH_MAX_BYTES) {
         return GFS_ERR_INVAL;
