@@ -399,3 +399,31 @@ def test_the_trash_outlasts_a_reboot_of_the_emptiest_server(make_cluster, small_
     assert paths(cluster) == ["/f"]
     cluster.ok("forget", large.addr)
     wait_until(lambda: paths(cluster) == [], "the space is gone for good")
+
+
+def test_undelete_does_not_move_a_file_into_a_later_directory_that_is_more_open(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    cluster.ok("mkdir", "-p", "/home/notes")
+    cluster.ok("chmod", "700", "/home")
+    cluster.put_bytes(b"secret", "/home/notes/diary")
+    cluster.ok("rm", "/home/notes/diary")
+    cluster.ok("rm", "-r", "/home")
+    for later in "/home", "/home/notes":
+        cluster.ok("mkdir", later)
+        assert "fewer users" in cluster.fails("undelete", "/home/notes/diary").err
+    assert "fewer users" in cluster.ctl("undelete", "-r", "/home").err
+    cluster.ok("chmod", "700", "/home")
+    cluster.ok("undelete", "/home/notes/diary")
+
+
+def test_undelete_says_that_since_has_left_a_directory_empty(make_cluster):
+    cluster = make_cluster(servers=1, master_options=ALONE)
+    cluster.ok("mkdir", "/repo")
+    cluster.put_bytes(b"data", "/repo/f")
+    cluster.ok("rm", "/repo/f")
+    cluster.ok("rm", "-r", "/repo")
+    after = f"@{trash(cluster)[0]['removed'] + 0.002:.3f}"
+    done = cluster.ctl("undelete", "-r", "--since", after, "/repo")
+    assert done.code == 1 and "leaves out its 1 file" in done.err, done
+    cluster.ok("undelete", "-r", "/repo")
+    assert cluster.get_bytes("/repo/f") == b"data"

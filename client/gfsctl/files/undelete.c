@@ -25,6 +25,7 @@ struct undelete {
     struct piece *pieces; /* at and below it: the newest of each path, by path */
     size_t count;
     size_t restored;
+    uint64_t older_files; /* below the path, which --since leaves out */
     struct out_list list;
     enum ctl_exit result;
 };
@@ -89,6 +90,8 @@ static enum ctl_exit find_pieces(struct undelete *job)
             bool is_tree = entry.attr.type == GFS_TYPE_DIR && entry.files > 0;
             const struct piece piece = {ctl_escape(entry.path, false), job->count, is_tree};
             MEMORY_APPEND(job->pieces, job->count, piece);
+        } else if (depth_of(entry.path) > job->depth) {
+            job->older_files += entry.files;
         }
     }
     enum ctl_exit result = err == GFS_ERR_NOT_FOUND ? CTL_OK : ctl_fail_gfs(ctl, err, NULL);
@@ -129,7 +132,7 @@ static bool restore(struct undelete *job, const struct piece *piece)
         job->result = fail(ctl, err, gfs_last_error());
     free(to);
     return err == GFS_OK || is_taken || err == GFS_ERR_NOT_FOUND || err == GFS_ERR_ACCESS ||
-           err == GFS_ERR_QUOTA;
+           err == GFS_ERR_QUOTA || err == GFS_ERR_PERM;
 }
 
 static enum ctl_exit restore_all(struct undelete *job)
@@ -137,7 +140,7 @@ static enum ctl_exit restore_all(struct undelete *job)
     struct ctl *ctl = job->ctl;
     const char *path = ctl->args[0], *to = ctl_value_or(ctl, CTL_OPTION_TO, path);
     char why[2 * GFS_PATH_MAX_BYTES];
-    struct gfs_attr attr;
+    struct gfs_attr attr = {0};
     enum gfs_err err = gfs_undelete(ctl->fs, path, ctl->values[CTL_OPTION_TO], true);
     snprintf(why, sizeof(why), "%s", err != GFS_OK ? gfs_last_error() : "");
     if (err == GFS_OK)
@@ -161,6 +164,13 @@ static enum ctl_exit restore_all(struct undelete *job)
     if (job->restored == 0)
         return ctl_fail(ctl, "%s: all the names are in use; restore them elsewhere with --to",
                         path);
+    /* rm -rf on a mount removes the files before their directory. */
+    if (err == GFS_OK && job->restored == 1 && attr.entry_count == 0 && job->older_files > 0) {
+        return ctl_fail(ctl,
+                        "%s is back, but empty, because --since leaves out its %s; repeat the "
+                        "command with the time when the removal began, from gfsctl trash ls",
+                        to, OUT_COUNT(job->older_files, "file"));
+    }
     return CTL_OK;
 }
 

@@ -5,6 +5,7 @@
 #include "trash.pb-c.h"
 
 #define NOT_IN_TRASH "nothing in the trash had this path"
+#define PARENTS_MAX  32U /* that are compared with the former ones */
 
 static void parse(struct request *request)
 {
@@ -35,6 +36,27 @@ static enum gfs_err authorize(struct request *request)
     return ns_owns(request->ns, &request->user, inode) ? GFS_OK : GFS_ERR_ACCESS;
 }
 
+/* Whether a later directory has the name of one above the entry, and admits more users. */
+static bool would_expose(const struct request *request, const struct ns_trash_entry *entry)
+{
+    uint8_t path[GFS_PATH_MAX_BYTES];
+    const struct namespace *ns = request->ns;
+    const struct ns_resolved *at = &request->paths[0].at;
+    const struct inode *dir = at->inode == NULL ? at->dir : NULL;
+    for (unsigned i = 0; dir != NULL && i < PARENTS_MAX; i++, dir = ns_parent(ns, dir)) {
+        const struct ns_address address = {.path = path,
+                                           .path_bytes = ns_path(ns, dir, path, sizeof(path))};
+        struct inode *former = NULL;
+        if (address.path_bytes <= sizeof(path) &&
+            ns_lookup_at(ns, &(struct ns_user){0}, &address, entry->removed_ms - 1,
+                         &(struct ns_trace){0}, &former) == GFS_OK &&
+            former != dir && ns_admits_more(ns, dir, former, NS_MAY_SEARCH)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A file that comes back may have other names, which a running snapshot must copy first. */
 static enum gfs_err check(struct op *op, struct request *request)
 {
@@ -46,6 +68,11 @@ static enum gfs_err check(struct op *op, struct request *request)
     }
     enum gfs_err err =
         msg->to.len == 0 ? object_access_check_undelete(op, request, &entry, inode) : GFS_OK;
+    if (err == GFS_OK && msg->to.len == 0 && would_expose(request, &entry)) {
+        return op_refuse(op, GFS_ERR_PERM,
+                         "it was removed from an earlier directory of this name, which admitted "
+                         "fewer users; choose its place with --to");
+    }
     return err == GFS_OK && service_is_copying(op->service)
                ? service_before_change(op->service, inode)
                : err;
