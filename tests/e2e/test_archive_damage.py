@@ -147,7 +147,7 @@ def test_the_previous_version_of_a_file_leaves_the_reserve_free(make_cluster, sm
     backup = ["backup", "--archive", os.path.join(disk, "site")]
     cluster.put_bytes(DATA * 5, "/large", "--goal", "1")
     cluster.ok(*backup)
-    cluster.ok("touch", "/large")
+    cluster.ok("truncate", str(len(DATA) * 5 + 1), "/large")
     assert "stays free" in cluster.ctl(*backup).err
     assert shutil.disk_usage(disk).free > 5 * MIB
 

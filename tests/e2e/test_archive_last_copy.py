@@ -74,6 +74,20 @@ def test_a_damaged_key_file_is_replaced_by_its_copy(sites, folder):  # noqa: F81
         assert key.read_bytes() == intact
 
 
+def test_the_same_bytes_under_a_new_identity_take_no_space(local):  # noqa: F811
+    a, path = local.a, f"{local.top}/f"
+    a.fs.write(path, DATA)
+    a.ok(*local.command)
+    stored = Path(local.local, "f").stat().st_ino
+    a.fs.write(path, DATA)
+    local.copy()
+    local.check()
+    assert Path(local.local, "f").stat().st_ino == stored
+    a.fs.write(path, DATA[:-3] + b"new")
+    local.copy()
+    local.check()
+
+
 def test_a_repeated_restore_keeps_a_new_file_with_an_old_time(local):  # noqa: F811
     a, b, top = local.a, local.b, local.top
     for name in ("damaged", "replaced"):

@@ -98,6 +98,30 @@ static enum tally_outcome store_under_next_id(struct run *run, const struct run_
     return contents_store(run, pair);
 }
 
+/* A file may get a new id for the same bytes, as all do in a restored site. They then take no new
+ * space. False: they differ, or cannot be linked. */
+static bool link_previous(const struct run *run, const struct run_pair *pair,
+                          const struct data *from, const char *content, struct data *ret_data)
+{
+    const Gfs__ArchiveEntry *old = pair->target;
+    if (!entry_is_file(old) || old->size != from->size_bytes || old->n_extents == 0 ||
+        old->n_extents != from->bound_count ||
+        memcmp(old->extents, from->extents, old->n_extents * sizeof *old->extents) != 0) {
+        return false;
+    }
+    char *base = tree_content_path(&run->target, old);
+    bool is_linked = access(base, F_OK) == 0 &&
+                     data_open_local(ret_data, run->ctl, run->target.seal, base, O_RDONLY);
+    if (is_linked) {
+        data_set_extents(ret_data, from->extents, from->bound_count);
+        is_linked = delta_is_surely_equal(from, ret_data, pair->source->chunk_size) &&
+                    tree_confirm(&run->source) && make_parent(run->ctl, content) &&
+                    link(base, content) == 0;
+    }
+    free(base);
+    return is_linked;
+}
+
 /* Existing data may have decayed. After a recovery it may also be an earlier state of the file,
  * which a name that the archive keeps still needs. */
 static enum tally_outcome store(struct run *run, const struct run_pair *pair, const char *content,
@@ -116,6 +140,9 @@ static enum tally_outcome store(struct run *run, const struct run_pair *pair, co
         data_close(&from);
         data_close(&to);
         return store_under_next_id(run, pair);
+    }
+    if (is_done && !exists && !run->is_dry && !file->unreadable) {
+        has_it = link_previous(run, pair, &from, content, &to);
     }
     if (is_done && !has_it && !run->is_dry) {
         data_close(&to);

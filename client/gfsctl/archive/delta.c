@@ -20,7 +20,8 @@ struct delta {
     struct run *run; /* NULL: it only compares, and stops at the first difference */
     const struct data *from;
     struct data *to;
-    bool ignores_holes; /* it compares, and stored zeros equal a hole */
+    bool ignores_holes;  /* it compares, and stored zeros equal a hole */
+    bool trusts_digests; /* it compares, and reads no block whose digests differ */
     uint32_t chunk_bytes;
     char *buffer;
     const struct baseline_node *base; /* NULL: there is no common snapshot */
@@ -128,7 +129,8 @@ static bool visit_changed_blocks(const struct delta *delta, uint32_t count)
     struct digests from = {.data = delta->from}, to = {.data = delta->to};
     bool is_done = summarize(delta, &from, count) && summarize(delta, &to, count);
     if (is_done && memcmp(from.summary, to.summary, SUMMARY_BYTES) != 0) {
-        is_done = digest_blocks(delta, &from, count) && digest_blocks(delta, &to, count);
+        is_done = !delta->trusts_digests && digest_blocks(delta, &from, count) &&
+                  digest_blocks(delta, &to, count);
         for (size_t i = 0; is_done && i < count; i++) {
             size_t first = i;
             while (i < count && memcmp(from.blocks + i * DIGEST_BYTES, to.blocks + i * DIGEST_BYTES,
@@ -362,6 +364,12 @@ static bool compare(struct delta delta)
 bool delta_is_equal(const struct data *from, struct data *to, uint32_t chunk_bytes)
 {
     return compare((struct delta){.from = from, .to = to, .chunk_bytes = chunk_bytes});
+}
+
+bool delta_is_surely_equal(const struct data *from, struct data *to, uint32_t chunk_bytes)
+{
+    return compare(
+        (struct delta){.from = from, .to = to, .trusts_digests = true, .chunk_bytes = chunk_bytes});
 }
 
 bool delta_has_same_bytes(const struct run *run, const struct run_pair *pair)

@@ -13,6 +13,8 @@ bool delta_copy(struct run *run, const struct data *from, struct data *to,
                 const struct run_pair *pair);
 /* False also if either cannot be read. */
 bool delta_is_equal(const struct data *from, struct data *to, uint32_t chunk_bytes);
+/* The same, but it fetches no block to confirm a difference. */
+bool delta_is_surely_equal(const struct data *from, struct data *to, uint32_t chunk_bytes);
 /* The same for two files that are not open. */
 bool delta_has_same_bytes(const struct run *run, const struct run_pair *pair);
 
