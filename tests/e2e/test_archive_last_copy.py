@@ -156,3 +156,15 @@ def test_a_plain_mirror_does_not_take_a_backup_for_ordinary_files(site):
         assert "with --archive" in site.fails("mirror", "--delete", source, "gfs:/d").err
         for _ in range(2):
             assert "warning" in site.ok("mirror", "--delete", source, f"gfs:/{source.name}-2").err
+
+
+def test_a_file_at_the_limit_of_links_does_not_end_the_history(site):
+    [stored] = site.dir.glob("current/.gfs-archive/data/*/*")
+    strace = ["strace", "-f", "-o", os.devnull, "-P", stored, "-e", "trace=link,linkat",
+              "-e", "inject=link,linkat:error=EMLINK"]
+    options = os.environ.get("ASAN_OPTIONS", "") + ":detect_leaks=0"  # it cannot run traced
+    done = subprocess.run([*strace, *site.ctl_argv(*site.backup)], capture_output=True,
+                          env={**os.environ, "ASAN_OPTIONS": options}, timeout=60 * SLOW)
+    assert done.returncode == 0 and b"Too many links" in done.stderr, done
+    site.ok("mirror", "-a", next(site.dir.glob("000002-*")), "gfs:/r")
+    assert site.get_bytes("/r/d/f") == DATA

@@ -31,6 +31,25 @@ static bool remove_tree(const char *path)
     return run((const char *const[]){"rm", "-rf", "--one-file-system", "--", path, NULL});
 }
 
+/* It changes whenever a run reaches its end. 0: there is none. */
+static ino_t manifest_inode(const char *archive)
+{
+    struct stat st;
+    char *path = ctl_join(archive, ARCHIVE_DIR "/" MANIFEST_NAME);
+    ino_t inode = stat(path, &st) == 0 ? st.st_ino : 0;
+    free(path);
+    return inode;
+}
+
+/* A file with many names may have reached the file system's limit of links, and is then copied.
+ * The manifest shows whether there are links at all. */
+static bool link_store(const char *store, const char *partial)
+{
+    return run((const char *const[]){"cp", "-al", "--", store, partial, NULL}) ||
+           (manifest_inode(partial) != 0 &&
+            run((const char *const[]){"cp", "-an", "--", store, partial, NULL}));
+}
+
 /* The archive is complete with ARCHIVE_DIR. Its visible files are a convenience, and users choose
  * their paths, which may be too long for cp. */
 static bool link_copy(const struct ctl *ctl, const char *current, const char *partial)
@@ -41,8 +60,7 @@ static bool link_copy(const struct ctl *ctl, const char *current, const char *pa
     }
     char *store = ctl_join(current, ARCHIVE_DIR);
     char *mark = ctl_join(partial, ARCHIVE_DIR "/" ARCHIVE_DATED);
-    bool is_done = run((const char *const[]){"cp", "-al", "--", store, partial, NULL}) &&
-                   whole_file_replace(mark, 0600, "\n", 1);
+    bool is_done = link_store(store, partial) && whole_file_replace(mark, 0600, "\n", 1);
     free(store);
     free(mark);
     if (is_done && !run((const char *const[]){"find", "-H", current, "-mindepth", "1", "-maxdepth",
@@ -114,16 +132,6 @@ static enum ctl_exit mirror_to(const struct ctl *mirror, const char *current, in
                  OUT_SIZE(reserve_bytes));
     }
     return result;
-}
-
-/* It changes whenever a run reaches its end. 0: there is none. */
-static ino_t manifest_inode(const char *current)
-{
-    struct stat st;
-    char *path = ctl_join(current, ARCHIVE_DIR "/" MANIFEST_NAME);
-    ino_t inode = stat(path, &st) == 0 ? st.st_ino : 0;
-    free(path);
-    return inode;
 }
 
 static enum ctl_exit update(const struct ctl *ctl, const char *dir, int dir_fd, uint64_t keep)
