@@ -168,3 +168,10 @@ def test_a_file_at_the_limit_of_links_does_not_end_the_history(site):
     assert done.returncode == 0 and b"Too many links" in done.stderr, done
     site.ok("mirror", "-a", next(site.dir.glob("000002-*")), "gfs:/r")
     assert site.get_bytes("/r/d/f") == DATA
+
+
+def test_a_file_that_does_not_fit_leaves_no_partial_one(site):
+    site.ok("policy", "set", "/", f"quota_bytes={len(DATA) * 3 // 2}")
+    assert "f: not copied" in site.ctl("mirror", "-a", site.old / "d", "gfs:/r").err
+    [partial] = [entry["path"] for entry in site.json("ls", "/") if "partial" in entry["name"]]
+    assert [entry["name"] for entry in site.json("ls", partial)] == ["lock"]

@@ -188,11 +188,12 @@ static bool make_file(struct run *run, const struct run_pair *pair, const char *
                       uint64_t *ret_inode)
 {
     struct data from = DATA_CLOSED, to = DATA_CLOSED;
-    bool is_done = tree_open_file(&run->source, pair->from, pair->source, &from);
+    bool is_done = tree_open_file(&run->source, pair->from, pair->source, &from), gives_up = false;
     if (is_done &&
         (!open_partial(run->target.ctl, pair, path, &to) || !delta_copy(run, &from, &to, pair))) {
         is_done = false;
-        if (!ctl_is_over(run->ctl)) { /* the error has named the partial file */
+        gives_up = !ctl_is_over(run->ctl);
+        if (gives_up) { /* the error has named the partial file */
             (void)ctl_fail(run->ctl, "%s: not copied", pair->from);
         }
     }
@@ -201,6 +202,9 @@ static bool make_file(struct run *run, const struct run_pair *pair, const char *
     }
     data_close(&from);
     data_close(&to);
+    if (gives_up && run->round == NULL) { /* it may have taken the last space of the cluster */
+        (void)discard(run->target.ctl->fs, path);
+    }
     return is_done;
 }
 

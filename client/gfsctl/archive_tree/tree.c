@@ -431,9 +431,8 @@ bool tree_open_local(struct tree *tree, bool (*unlock)(struct tree *tree))
     }
     free(names);
     return tree->top != NULL ||
-           ctl_fail(tree->ctl,
-                    "%s: not a directory of the archive; restore a single file with gfsctl put",
-                    tree->path) == CTL_OK;
+           ctl_fail(tree->ctl, "%s: not a directory of the archive; restore a single file with %s",
+                    tree->path, tree->seal != NULL ? "its directory" : "gfsctl put") == CTL_OK;
 }
 
 char *tree_content_path(const struct tree *tree, const Gfs__ArchiveEntry *file)
