@@ -22,7 +22,7 @@ static void on_answer(void *arg, const struct rpc_answer *answer)
     struct service *service = master_service(probe->master);
     probe->pending--;
     if (probe->client != NULL && service != NULL && !probe->master->stopping) {
-        service_note_probe(service, call->addr, answer->detail);
+        service_note_probe(service, call->addr, answer->err, answer->detail);
         rpc_client_drop(probe->client, call->addr);
     }
     free(call);
@@ -54,7 +54,7 @@ static void on_timer(struct loop_timer *timer)
         return;
     }
     for (uint32_t i = probe->pending; i < CALLS_MAX; i++) {
-        const char *addr = service_next_down(service, &probe->cursor);
+        const char *addr = service_next_probe(service, &probe->cursor);
         if (addr == NULL) {
             probe->cursor = 0;
             loop_timer_arm(timer, PAUSE_MS);

@@ -1,7 +1,8 @@
 /*
  * probe: the leader calls the chunkservers that are down. One that rejects the leader's certificate
  * cannot say so on a connection of its own, but its refusal of this call does. It shows a wrong
- * clock, or proves that a recovery has replaced this master (auth_tls_take_revocations). Layer 7.
+ * clock, or proves that a recovery has replaced this master (auth_tls_take_revocations).
+ * It also calls each server that registers, until one call arrives, to find a closed port. Layer 7.
  */
 #ifndef MASTER_PROBE_H
 #define MASTER_PROBE_H

@@ -83,3 +83,13 @@ def test_a_server_behind_a_firewall_is_reported_without_any_writer(make_cluster)
         cluster.ok("setgoal", "-R", "3", "/")
         wait_until(lambda: stays_slow(cluster, closed, "others wait"), "it alone is slow", 60)
         assert b"chunkserver_slow" in cluster.ctl("--json", "status").out
+
+
+def test_a_new_server_with_a_closed_port_is_slow_before_it_has_any_chunk(make_cluster):
+    cluster = make_cluster(servers=1)
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        addr = f"127.0.0.1:{refusing.getsockname()[1]}"
+        closed = cluster.add_server("--advertise", addr)
+        closed.addr = addr
+        wait_until(lambda: stays_slow(cluster, closed, "check the firewall"), "it alone is slow")

@@ -89,10 +89,12 @@ static void fill_why(const struct service *service, const struct registry_server
     } else if (server->up && server->slow) {
         snprintf(
             ret_why, SERVICE_WHY_BYTES,
-            "slow: a read takes %u ms, a commit %u ms, and others wait %u ms for its answers; it "
-            "gets no new chunks until it is quicker",
+            "slow: a read takes %u ms, a commit %u ms, and others wait %u ms for its answers; %s",
             server->load.read_us / 1000, server->load.commit_us / 1000,
-            registry_answer_ms(server, now_ms));
+            registry_answer_ms(server, now_ms),
+            slow_is_unreachable(server)
+                ? "the master cannot connect to its port, so check the firewall"
+                : "it gets no new chunks until it is quicker");
     }
 }
 

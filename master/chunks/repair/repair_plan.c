@@ -340,6 +340,7 @@ bool repair_is_light(const struct repair_slot *slot, const struct repair_view *v
                      const struct registry_server *server, uint64_t fullest)
 {
     return view->limits.balance_percent < 100 && registry_takes_chunks(server) && !server->slow &&
+           !slow_is_being_probed(server) &&
            repair_fill(slot, view, server) + margin(view) < fullest;
 }
 

@@ -261,8 +261,9 @@ enum gfs_err registry_register(struct registry *registry, const struct registry_
     }
     server->met = true;
     server->only_heard = false;
-    server->reported = false;
+    server->reported = server->is_reached = false;
     server->doubts = 0;
+    server->probes = 0;
     server->impossible_handle = 0;
     server->displaced = false;
     server->credential_fault[0] = '\0';

@@ -90,6 +90,8 @@ struct registry_server {
     bool reported;   /* a full report has ended since it registered */
     bool known;      /* one has ended since the master started: its replicas are known, up or not */
     bool met;        /* it registered since the master started: load is its own */
+    bool is_reached; /* the master has connected to it since it registered */
+    uint8_t probes;  /* until then: 1 from the first attempt on, plus the failures; see slow.h */
     bool slow;       /* for long: kept from new chunks, and from being primary */
     enum registry_duty duty;
     struct drain drain;          /* DRAINING */

@@ -112,10 +112,12 @@ bool service_has_late_replica(const struct service *service, const struct chunk 
 bool service_is_somebody_unheard(const struct service *service);
 
 /* ---- service_credentials.c ---- */
-/* The address of the next chunkserver that is down; NULL: no more. The cursor begins at 0. */
-const char *service_next_down(const struct service *service, size_t *inout_cursor);
+/* The address of the next chunkserver that is down, or was not reached yet; NULL: no more. The
+ * cursor begins at 0. */
+const char *service_next_probe(const struct service *service, size_t *inout_cursor);
 /* detail: why a call to that address failed; "": it did not. */
-void service_note_probe(struct service *service, const char *addr, const char *detail);
+void service_note_probe(struct service *service, const char *addr, enum gfs_err err,
+                        const char *detail);
 /* Of rpc_events; arg is the service. */
 void service_on_denied(void *arg, const struct rpc_denied *denied);
 /* Notes a server that is down, and whose credential has expired. */

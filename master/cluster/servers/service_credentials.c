@@ -97,24 +97,33 @@ void service_on_denied(void *arg, const struct rpc_denied *denied)
     loop_post(service_loop(service), &denial->task);
 }
 
-const char *service_next_down(const struct service *service, size_t *inout_cursor)
+const char *service_next_probe(const struct service *service, size_t *inout_cursor)
 {
     while (*inout_cursor < service_registry(service)->count) {
-        const struct registry_server *server =
-            service_registry(service)->servers[(*inout_cursor)++];
-        if (!server->up && !server->forgotten) {
+        struct registry_server *server = service_registry(service)->servers[(*inout_cursor)++];
+        if (server->up ? !server->is_reached : !server->forgotten) {
+            server->probes += server->up && server->probes == 0;
             return server->addr;
         }
     }
     return NULL;
 }
 
-void service_note_probe(struct service *service, const char *addr, const char *detail)
+void service_note_probe(struct service *service, const char *addr, enum gfs_err err,
+                        const char *detail)
 {
     for (size_t i = 0; i < service_registry(service)->count; i++) {
         struct registry_server *server = service_registry(service)->servers[i];
-        if (!server->up && !server->forgotten && strcmp(server->addr, addr) == 0) {
+        if (server->forgotten || strcmp(server->addr, addr) != 0) {
+            continue;
+        }
+        if (!server->up) {
             service_check_clock(service, server, detail);
+        } else if (err != GFS_ERR_CONN && err != GFS_ERR_TIMEOUT) {
+            server->is_reached = true;
+            server->probes = 0;
+        } else if (slow_is_being_probed(server)) {
+            server->probes++;
         }
     }
 }

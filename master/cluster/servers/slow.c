@@ -50,6 +50,16 @@ static bool may_be_slow(const struct registry *registry)
     return 2 * (slow + 1) <= registry->up_count;
 }
 
+static bool is_any_reached(const struct registry *registry)
+{
+    for (size_t i = 0; i < registry->count; i++) {
+        if (registry->servers[i]->up && registry->servers[i]->is_reached) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool change(struct registry_server *server, bool slow)
 {
     server->slow = slow;
@@ -69,6 +79,9 @@ static bool has_been_for(struct registry_server *server, uint64_t for_ms, uint64
 bool slow_look(struct registry *registry, struct registry_server *server,
                const struct slow_limits *limits, uint64_t now_ms)
 {
+    if (slow_is_unreachable(server) && is_any_reached(registry)) {
+        return !server->slow && change(server, true);
+    }
     uint64_t bound_us = (uint64_t)limits->slow_ms * 1000;
     uint64_t us = took_us(server, now_ms);
     if (!server->slow && us < bound_us) {
