@@ -187,6 +187,18 @@ def test_a_directory_opens_only_when_its_entries_have_followed(sides):
     assert int(pair.sync().b.json("stat", pair.top)["mode"], 8) == 0o755
 
 
+def test_a_deny_outlives_its_pair_and_reaches_the_next_standby(sides):
+    a, b = sides
+    a.ok("s3", "policy", "add", "no", "-", stdin=DENY.encode())
+    a.ok("user", "add", "ann")
+    a.ok("user", "attach", "ann", "no")
+    first = Pair(sides).start()
+    for side in b, a:
+        side.ok("replication", "stop", first.top)
+    Pair((b, a)).start()
+    assert sorted(name.count("pair:") for name in user(a, "ann")[2]) == [0, 2]
+
+
 def test_a_demotion_names_the_unsent_restrictions_that_it_would_undo(sides):
     def put(side, name, *statements):
         side.ok("s3", "policy", "add", name, "-", stdin=document(*statements))

@@ -45,6 +45,17 @@ bool service_holds_standby(const struct service *service, const struct inode *di
     return has_pair_below(service, dir, true);
 }
 
+bool service_has_pair(const struct service *service, uint32_t short_id)
+{
+    const struct service_pairs *pairs = module_pairs(service);
+    for (size_t i = 0; i < pairs->count; i++) {
+        if ((uint32_t)pairs->list[i].record->state->id == short_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 size_t service_count_standbys(const struct service *service, uint64_t pair)
 {
     const struct service_pairs *pairs = module_pairs(service);

@@ -35,6 +35,8 @@ enum service_pairing {
 enum service_pairing service_pairing(const struct service *service, const struct inode *inode);
 /* pair: only that one counts; 0: all do. */
 size_t service_count_standbys(const struct service *service, uint64_t pair);
+/* By the lower half of its id, as in the names of copied policies. */
+bool service_has_pair(const struct service *service, uint32_t short_id);
 bool service_is_whole_standby(const struct service *service);
 /* Whether a replicated directory is at or below this one, which then keeps its name. */
 bool service_holds_pair(const struct service *service, const struct inode *dir);

@@ -4,6 +4,7 @@
 #include "common/iam/iam.h"
 #include "common/process/process.h"
 #include "master/cluster/format/format_module.h"
+#include "master/cluster/pairs/pairs.h"
 #include "service_signin.h"
 
 #define PAGE_ACCOUNTS 256U
@@ -220,6 +221,14 @@ static Gfs__Account *copy_policy(struct op *op, Gfs__Account policy)
     return copy;
 }
 
+/* A copied Deny would return to its origin, but is this cluster's own once its pair has ended. */
+static bool passes_on(const struct op *op, const Gfs__Account *policy)
+{
+    uint32_t pair = 0;
+    return account_may_have_effect(policy, ACCOUNT_DENY) &&
+           !(signin_is_copy(policy, &pair) && service_has_pair(op->service, pair));
+}
+
 static Gfs__Account *copy_user(struct op *op, const struct signin_step *step, Gfs__Account user)
 {
     struct account_holder holder = account_holder_of(user.number, &user.gid, 1);
@@ -228,7 +237,7 @@ static Gfs__Account *copy_user(struct op *op, const struct signin_step *step, Gf
     user.all_policies = (char *[ACCOUNT_GRANTS_MAX]){0};
     user.n_all_policies = 0;
     for (size_t i = 0; i < grants.count; i++) {
-        if (signin_passes_on(grants.policies[i])) {
+        if (passes_on(op, grants.policies[i])) {
             user.all_policies[user.n_all_policies++] = grants.policies[i]->id + 1;
         }
     }
@@ -246,9 +255,8 @@ static Gfs__Account *copy(struct op *op, const struct signin_step *step,
     } else if (!is_whole && account.id[0] == ACCOUNT_USER) {
         return copy_user(op, step, account);
     } else if (!is_whole) {
-        return account.id[0] == ACCOUNT_POLICY && signin_passes_on(&account)
-                   ? copy_policy(op, account)
-                   : NULL;
+        return account.id[0] == ACCOUNT_POLICY && passes_on(op, &account) ? copy_policy(op, account)
+                                                                          : NULL;
     }
     return is_copied ? service_signin_copy(op, &account) : NULL;
 }

@@ -90,8 +90,8 @@ struct signin_denials {
     char names[ACCOUNT_POLICIES_MAX][AUTH_NAME_BYTES];
 };
 
-/* Whether the standby of a directory gets the Deny statements of this policy. */
-bool signin_passes_on(const Gfs__Account *policy);
+/* Whether a pair has brought the policy. *ret_pair: the lower half of that pair's id. */
+bool signin_is_copy(const Gfs__Account *policy, uint32_t *ret_pair);
 /* These two take the primary's records. The draft then borrows from *ret_denials. A user who has no
  * room for the copies is disabled. */
 enum gfs_err signin_copy_denials(const struct signin_step *step,

@@ -25,12 +25,13 @@ static char *copy_name(const struct signin_step *step, const char *name,
     return buffer;
 }
 
-bool signin_passes_on(const Gfs__Account *policy)
+bool signin_is_copy(const Gfs__Account *policy, uint32_t *ret_pair)
 {
     const char *name = policy->id + 1;
     bool is_copy = strncmp(name, PREFIX, strlen(PREFIX)) == 0 && strlen(name) > PREFIX_BYTES &&
                    name[PREFIX_BYTES - 1] == ':';
-    return !is_copy && account_may_have_effect(policy, ACCOUNT_DENY);
+    *ret_pair = is_copy ? (uint32_t)strtoul(name + strlen(PREFIX), NULL, 16) : 0;
+    return is_copy;
 }
 
 /* The copy of a policy without a Deny is a removed record, because a missing one refuses its users.
