@@ -14,6 +14,7 @@
 #define SCRUB_BUSY_MS      100u /* retry delay while the storage pool is full */
 #define SCRUB_IDLE_MS      1000u
 #define SCRUB_SKIPS_MAX    256u /* in one step */
+#define SCRUB_READ_TRIES   3U
 #define SCRUB_MARKS_MAX    1024u
 #define SCRUB_MARK_WAIT_MS 5000u
 
@@ -37,6 +38,7 @@ struct cs_scrub {
     bool asked;
     uint64_t handle;
     uint32_t block;
+    uint32_t failures; /* of this step, in a row */
     struct store_digest digest;
     enum gfs_err err;
 };
@@ -79,12 +81,17 @@ static void checked(struct loop_task *task)
                   (unsigned long long)scrub->handle, scrub->digest.bad_block);
         cs_chunk_bad(scrub->cs, scrub->handle);
     }
+    /* An unreadable block is tried as often as it takes to count the disk as failing. */
+    if (scrub->err == GFS_ERR_IO) {
+        atomic_fetch_add(&scrub->cs->reads.refused, 1);
+    }
+    scrub->failures = scrub->err == GFS_ERR_IO ? (scrub->failures + 1) % SCRUB_READ_TRIES : 0;
     /* A step of the slow pass is done again when another one was asked for meanwhile. */
-    if (scrub->asked == scrub->core.is_asked) {
+    if (scrub->asked == scrub->core.is_asked && scrub->failures == 0) {
         if (scrub->err == GFS_OK)
             scrub_checked(&scrub->core, scrub->handle, scrub->digest.count, bytes, end >= length,
                           at_us);
-        else if (scrub->err == GFS_ERR_CORRUPT)
+        else if (scrub->err == GFS_ERR_CORRUPT || scrub->err == GFS_ERR_IO)
             scrub_found_bad(&scrub->core, scrub->handle, at_us);
         else
             scrub_skip(&scrub->core, scrub->handle);

@@ -77,6 +77,25 @@ def why(cluster, server):
 
 
 @pytest.mark.root
+def test_a_scrub_reports_what_it_cannot_read(disk, make_cluster):
+    cluster = make_cluster(servers=1, master_options=MASTER, server_options=SERVER)
+    bad = cluster.add_server("--data-log", "segment", data=os.path.join(disk.path, "data"))
+    cluster.wait_servers_up(2)
+    cluster.put_bytes(random_bytes(4 * MIB), "/f", "--goal", "2")
+    assert bad.terminate() == 0
+    disk.unmount()
+    disk.mount()
+    bad.start()
+    cluster.wait_servers_up(2)
+    cluster.wait_replicas_ok("/f", 2)
+    disk.fail()
+    assert "1 bad chunk" in cluster.ctl("scrub", bad.addr).err
+    wait_until(lambda: why(cluster, bad).startswith("failing: disk: "), "it counts as failing")
+    assert "last replica" in cluster.fails("maintenance", "--for", "1m", cluster.servers[0].addr).err
+    disk.heal()
+
+
+@pytest.mark.root
 def test_reads_that_fail(disk, make_cluster):
     cluster = make_cluster(servers=3, master_options=MASTER, server_options=SERVER)
     bad = cluster.add_server(data=os.path.join(disk.path, "data"))

@@ -214,7 +214,7 @@ static bool any_in_service(const struct op *op)
 static bool keeps_during_maintenance(const struct registry *registry,
                                      const struct registry_server *server)
 {
-    return server->up && !server->load.hangs && !duty_may_stop(registry, server);
+    return server->up && !registry_is_failing(server) && !duty_may_stop(registry, server);
 }
 
 static void start_maintenance(struct op *op, struct request *request)
