@@ -343,7 +343,8 @@ bool auth_tls_still_counts(struct auth_tls *tls, char ret_detail[AUTH_DETAIL_BYT
         return true;
     auth_loaded_unref(tls->loaded);
     tls->loaded = auth_get_loaded(tls->auth);
-    if (tls->is_outgoing && tls->begun->subject.sign_in < tls->loaded->subject.sign_in) {
+    if (tls->is_outgoing && auth_is_sign_in(tls->auth) &&
+        tls->begun->subject.sign_in < tls->loaded->subject.sign_in) {
         (void)snprintf(ret_detail, AUTH_DETAIL_BYTES, "the sign-in was ended, and has a successor");
         return false;
     }
