@@ -393,7 +393,7 @@ GFS_API enum gfs_err gfs_set_mtime_exact(struct gfs *fs, const char *path,
 GFS_API enum gfs_err gfs_set_mode(struct gfs *fs, const char *path, uint32_t mode) GFS_MUST_CHECK;
 /* Bits in `keep` are unchanged, all others are taken from `mode`. recursive: the whole tree.
  * ret_changed, which may be NULL, counts files and directories. Bits within GFS_MODE_X go only to
- * directories and to files that somebody may execute. */
+ * directories and executable files; in `keep`, it spares the set-id bits of directories. */
 #define GFS_MODE_X(bits) ((uint32_t)(bits) << 16)
 GFS_API enum gfs_err gfs_change_mode(struct gfs *fs, const char *path, uint32_t mode, uint32_t keep,
                                      bool recursive, uint64_t *ret_changed) GFS_MUST_CHECK;
