@@ -237,6 +237,7 @@ static bool add_items(struct slice *slice, const struct tree *side, bool has_buc
         report_own_keys(slice, keys, primary_keys);
     }
     for (size_t i = 0; is_done && i < keys->n_keys; i++) {
+        keys->keys[i]->created_ms = 0; /* it differs in a copy */
         add_item(slice, side, "key", keys->keys[i]->access_key, keys->keys[i]);
     }
     for (size_t i = 0; is_done && i < roster->n_names; i++) {
