@@ -139,5 +139,5 @@ COMMAND(
     "Where a chunk has only corrupt replicas, takes each block from those in which it is intact. "
     "LOCAL must not exist. It names the bytes that are lost, or that fewer than two replicas "
     "agree on, and then exits with 1. To repair the file, upload the copy with put --force.",
-    "gfsctl salvage /films/movie.mkv movie.mkv", (0), 2, 2, ctl_no_check, salvage_run, MONITOR, 13,
-    .paths = CTL_PATHS_FIRST);
+    "gfsctl salvage /films/movie.mkv rescued.mkv", (0), 2, 2, ctl_no_check, salvage_run, MONITOR,
+    13, .paths = CTL_PATHS_FIRST);
