@@ -88,9 +88,6 @@ class Python:
         self.client = self.client or self.package.connect()
         return self.client
 
-    def open(self, path, mode):
-        return self.fs.open(path, mode)
-
     def put(self, path, data, source):
         self.fs.write(path, data)
 

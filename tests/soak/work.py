@@ -213,7 +213,10 @@ class Log(Workload):
             self.observe()
             return
         value = new_value(self.random, self.random.randrange(40, 1000))
-        root, opener = self.random.choice([(self.mount.root, open)] * 3 + [("", self.python.open)])
+        ways = [(self.mount.root, open)] * 3
+        with contextlib.suppress(OSError):  # a first connection needs the name service at once
+            ways.append(("", self.python.fs.open))
+        root, opener = self.random.choice(ways)
         with self.change(("add", "log", value)):
             with opener(f"{root}/team/{self.round}/log", "ab") as log:
                 log.write(contents(value).hex().encode() + b"\n")
