@@ -125,8 +125,9 @@ void service_stable_note_grant(struct service *service, uint64_t handle);
 bool service_stable_was_leased(const struct service *service, uint64_t inode, uint64_t since_ms);
 /* The chunk may change without a commit during the next lease_ms. */
 void service_stable_expect_change(struct service *service, const struct chunk *chunk);
-/* Answers ChunksRequest.for_cache in a reply that is otherwise complete. REQUIRES: a leader. */
+/* Sets has_writer and is_unsynced. REQUIRES: a leader. */
 void service_stable_fill_writers(struct service *service, uint64_t inode, Gfs__ChunksReply *reply);
+/* Answers ChunksRequest.for_cache in a reply that is otherwise complete. REQUIRES: a leader. */
 void service_stable_fill(struct op *op, const struct inode *inode, Gfs__ChunksReply *reply);
 
 /* ---- service_grow.c ---- */
